@@ -1,4 +1,4 @@
-//! The one entry for all protocols.
+//! The authentication entry point for all protocols.
 
 mod administration;
 mod certificates;
@@ -31,14 +31,14 @@ use crate::{
     },
 };
 
-/// Answers every protocol in the same way. Cheap to clone.
+/// Authenticates clients of every protocol. Cloning is cheap.
 #[derive(Clone)]
 pub struct Authenticator {
     pub(crate) inner: Arc<Inner>,
 }
 
 impl Authenticator {
-    /// Opens the vault and prepares the keytab, if there is one. Follows the directory's updates.
+    /// Opens the vault, loads the keytab if there is one, and subscribes to directory updates.
     pub async fn open(directory: Directory, options: AuthOptions) -> Result<Self, String> {
         Self::over(Arc::new(directory), options, Tuning::default()).await
     }
@@ -49,7 +49,7 @@ impl Authenticator {
         tuning: Tuning,
     ) -> Result<Self, String> {
         let clock = Environment::real().clock;
-        // Argon2 for the dummy verifier and reading the key take a moment.
+        // Hashing the dummy verifier with Argon2 and reading the vault key both block.
         let opened =
             tokio::task::spawn_blocking(move || Inner::open(people, options, tuning, clock));
         let inner = Arc::new(opened.await.map_err(|e| e.to_string())??);
@@ -64,7 +64,7 @@ impl Authenticator {
         Ok(Self { inner })
     }
 
-    /// Mechanism names to offer now to a connection like `origin`, strongest first.
+    /// Returns the names of the mechanisms to advertise on this connection, strongest first.
     pub fn offered(&self, origin: &Origin) -> Vec<&'static str> {
         let listed = |spec: &&MechanismSpec| {
             self.offers(spec, origin)
@@ -73,7 +73,8 @@ impl Authenticator {
         MECHANISMS.iter().filter(listed).map(|spec| spec.name).collect()
     }
 
-    /// Whether it can be used. [`Authenticator::offered`] may leave it out all the same.
+    /// Returns whether the mechanism can be used. [`Authenticator::offered_mechanisms`] may still
+    /// omit it.
     fn offers(&self, spec: &MechanismSpec, origin: &Origin) -> bool {
         spec.services.contains(&origin.service)
             && (origin.tls || !self.needs_tls(spec))
@@ -93,11 +94,12 @@ impl Authenticator {
     }
 
     fn needs_tls(&self, spec: &MechanismSpec) -> bool {
-        // what does without TLS are tickets
+        // Only the Kerberos mechanisms can work without TLS.
         spec.needs_tls || self.inner.people.flag(key::KERBEROS_TLS)
     }
 
-    /// Starts a SASL exchange (or HTTP Negotiate) by mechanism name, any case. [`Reason::NotAvailable`] if it is not offered.
+    /// Starts a SASL or HTTP Negotiate exchange. The mechanism name is case-insensitive. Returns
+    /// [`AuthError::NotAvailable`] if the mechanism is not available.
     pub fn start(&self, mechanism: &str, origin: Origin) -> Result<Exchange, Reason> {
         let named = MECHANISMS.iter().find(|spec| spec.name.eq_ignore_ascii_case(mechanism));
         match named {
@@ -112,9 +114,12 @@ impl Authenticator {
         }
     }
 
-    /// Verifies a password that the protocol itself brought (IMAP LOGIN, LDAP simple bind, HTTP form). Equal time and
-    /// equal [`Reason::public`] for unknown user and wrong password. Refused without TLS. On the pages a second factor is wanted
-    /// where there is one: see [`Authenticator::web_password`].
+    /// Verifies a password supplied by the protocol itself (IMAP LOGIN, LDAP simple bind, HTTP
+    /// form). TLS is required.
+    ///
+    /// An unknown user and a wrong password take the same time and have the same
+    /// [`AuthError::client_message`]. The web UI also requires the second factor if the account has
+    /// one; see [`Authenticator::verify_web_login`].
     pub async fn password(
         &self,
         name: &str,
@@ -142,7 +147,8 @@ impl Authenticator {
         self.checked(claim, code.map(str::to_owned)).await
     }
 
-    /// No password is looked at without TLS.
+    /// Verifies a password login. Without TLS, the login is rejected before the password is
+    /// examined.
     pub(crate) async fn checked(
         &self,
         claim: Claim,
@@ -156,21 +162,24 @@ impl Authenticator {
         check_with_code(self.inner.clone(), claim, code).await
     }
 
-    /// Makes a verifier alone: argon2id, on the blocking pool. Waits as long as there is too much to do. What else belongs to a password
-    /// is made by [`Authenticator::new_password`].
+    /// Computes an Argon2id verifier on the blocking pool, waiting while the pool is overloaded.
+    /// Use [`Authenticator::new_password`] to derive the other stored credentials as well.
     pub async fn hash_password(&self, password: &str) -> PasswordVerifier {
         self.inner.local.hash(password).await
     }
 
-    /// Makes a web session for a signed-on identity: an opaque token, replicated by its hash. Where the directory cannot
-    /// be written, because this side of the cluster has no majority or the disk is full, the session is kept on this node only.
+    /// Creates a web session for an authenticated identity and returns an opaque token, of which
+    /// only the hash is replicated. If the directory is not writable because there is no quorum or
+    /// the disk is full, the session is stored on this node only.
     pub async fn create_session(&self, identity: &Identity, seat: Seat) -> Result<String, Reason> {
         let made = self.inner.sessions.create(&identity.grant, seat, self.inner.now()).await;
         made.map_err(|error| Reason::DirectoryDown(error.to_string()))
     }
 
-    /// The identity behind a web session token that came from this address. Judged again each time: a disabled account is
-    /// signed out, and one whose password was changed since. Asking does not keep it alive: see [`Authenticator::session_used`].
+    /// Returns the identity for a web session token received from `address`.
+    ///
+    /// Every call revalidates the session, so it ends when the account is disabled or its password
+    /// changes. This call does not reset the idle timeout; see [`Authenticator::touch_session`].
     pub fn session(&self, token: &str, address: IpAddr) -> Option<Identity> {
         let inner = &self.inner;
         let grant = inner.sessions.holding(token, address, inner.now())?;
@@ -184,32 +193,34 @@ impl Authenticator {
         Some(Identity { account, mechanism: grant.mechanism, rights, grant, acting: None })
     }
 
-    /// Somebody has pressed a key or clicked in a web session: its idle time begins anew, on all nodes.
+    /// Records user activity (a key press or click) in a web session, which resets its idle timeout
+    /// on all nodes.
     pub async fn session_used(&self, token: &str, address: IpAddr) {
         self.inner.sessions.used(token, address, self.inner.now()).await;
     }
 
-    /// Whose computer a web session was begun at.
+    /// Returns the kind of device on which a web session was started.
     pub fn session_computer(&self, token: &str) -> Computer {
         self.inner.sessions.computer(token, self.inner.now())
     }
 
-    /// How long web sessions hold for the users of a domain.
+    /// Returns the web session timeouts for the users of a domain.
     pub fn session_terms(&self, domain: DomainId, computer: Computer) -> Terms {
         Terms::of(&*self.inner.people, domain, computer)
     }
 
-    /// Whether the access rules let somebody who has signed on to one service use another from there.
+    /// Returns whether the access rules allow an account that has authenticated to one service to
+    /// use the service of `origin` from its address.
     pub fn is_allowed(&self, account: AccountId, origin: &Origin) -> bool {
         self.inner.admission.allow_here(account, origin).is_ok()
     }
 
-    /// Watches over a session of a protocol that keeps connections open.
+    /// Starts monitoring a session of a protocol with long-lived connections.
     pub fn watch(&self, identity: &Identity, origin: &Origin) -> Standing {
         self.inner.leavers.watch(identity.grant.clone(), origin.service, origin.address)
     }
 
-    /// Ends all sessions of an account, on all nodes: of the web and of every protocol.
+    /// Ends all sessions of an account, for the web UI and every protocol, on all nodes.
     pub async fn sign_out(&self, actor: Actor, account: AccountId) -> Result<(), ChangeError> {
         match self.inner.next_epoch(account) {
             Some(change) => self.inner.people.change(actor, change).await,
@@ -224,7 +235,8 @@ impl Authenticator {
         }
     }
 
-    /// Stores a keytab (encrypted, replicated) and takes it into use. The error says what is wrong with it.
+    /// Stores a keytab, encrypted and replicated, and activates it. The error describes the problem
+    /// with the keytab.
     pub async fn put_keytab(&self, actor: Actor, keytab: &[u8]) -> Result<Vec<String>, String> {
         let entries = self.inner.keytabs.put(&self.inner.vault, actor, keytab).await?;
         self.inner.follow_keytab().await;
@@ -235,32 +247,35 @@ impl Authenticator {
         }
     }
 
-    /// Entries of the present keytab: principal, kvno, enctype, in words.
+    /// Describes each entry of the active keytab: principal, key version and encryption type.
     pub fn keytab(&self) -> Vec<String> {
         self.inner.keytabs.list()
     }
 
-    /// Lets another node ask the domain's controllers about NTLM sign-ons, where `holder` leads to one.
+    /// Sets the forwarder that passes NTLM logon requests to the node that holds the Netlogon
+    /// secure channel.
     pub fn ask_domain_through(&self, holder: Arc<dyn ChannelHolder>) {
         self.inner.domain.set_holder(holder);
     }
 
-    /// Answers what another node asked through its [`ChannelHolder`].
+    /// Handles a request that another node sent through its [`NetlogonForwarder`].
     pub async fn answer_for_domain(&self, question: &str) -> Result<Vec<u8>, String> {
         self.inner.domain.answer(&self.inner, question).await
     }
 
-    /// Encrypts a secret for the replicated directory with a key that stays in the node's folder.
+    /// Encrypts a secret for the replicated directory, with a key that is stored in the node's data
+    /// directory.
     pub fn seal(&self, context: &str, secret: &[u8]) -> Vec<u8> {
         self.inner.vault.seal(context, secret)
     }
 
-    /// Decrypts what [`Authenticator::seal`] made.
+    /// Decrypts the output of [`Authenticator::seal`].
     pub fn unseal(&self, context: &str, ciphertext: &[u8]) -> Option<Vec<u8>> {
         self.inner.vault.unseal(context, ciphertext).map(|secret| secret.to_vec())
     }
 
-    /// Seals a secret and puts it into the replicated directory under a name, such as `cluster.authority`.
+    /// Encrypts a secret and stores it in the replicated directory under a name such as
+    /// `cluster.authority`.
     pub async fn put_secret(
         &self,
         actor: Actor,
@@ -272,7 +287,8 @@ impl Authenticator {
         self.inner.people.change(actor, change).await
     }
 
-    /// The secret of that name. `None` if there is none, or if it was sealed with another key (which is logged).
+    /// Returns the named secret. Returns `None` if it does not exist, or if it was encrypted with a
+    /// different key, which is logged.
     pub fn secret(&self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
         let ciphertext = self.inner.people.secret(name)?;
         let secret = self.inner.vault.unseal(name, &ciphertext);
@@ -282,13 +298,14 @@ impl Authenticator {
         secret
     }
 
-    /// The key that secrets are sealed with, for a node that joins (see [`crate::seed_vault`]). Every node has the same one;
-    /// it may leave only through the authenticated, encrypted answer to a join.
+    /// Returns the vault key for a joining node (see [`crate::seed_vault`]). All nodes share this
+    /// key. It may leave a node only in the authenticated, encrypted response to a join request.
     pub fn vault_key(&self) -> Zeroizing<Vec<u8>> {
         self.inner.vault.key()
     }
 
-    /// The newest failures, newest first; only of `name` if given, whichever of its names the account tried.
+    /// Returns the most recent login failures, newest first. If `name` is given, returns only the
+    /// failures of that account, under any of its names.
     pub fn failures(&self, name: Option<&str>, limit: usize) -> Vec<FailureRecord> {
         let people = &self.inner.people;
         let who = |name: &str| people.login(name).or_else(|| people.principal(name)).map(|a| a.id);
@@ -297,7 +314,7 @@ impl Authenticator {
         self.inner.failures.newest(name, limit, same)
     }
 
-    /// Unlocks an account, or an address, that was locked out here.
+    /// Removes the Posthouse lockout of an account or IP address.
     pub async fn unlock(&self, name: &str) {
         let subject = match name.parse::<IpAddr>() {
             Ok(address) => Some(Subject::network(address)),
@@ -315,7 +332,7 @@ impl Authenticator {
     }
 }
 
-/// Follows the directory until the authenticator is dropped.
+/// Applies directory updates until the authenticator is dropped.
 async fn follow(inner: Weak<Inner>, mut updates: broadcast::Receiver<Update>) {
     loop {
         match updates.recv().await {

@@ -1,12 +1,13 @@
-//! Names without a domain. They are those of the primary one, unless the client connected to an address that belongs to another.
+//! Resolves login names that have no domain. They belong to the primary domain, unless the client
+//! connected to a local address that is assigned to another domain.
 
 use posthouse_directory::{domain_addresses, key};
 
 use crate::{Origin, ground::Ground};
 
 impl Ground {
-    /// The name that is meant by one that was given there: with its domain, if the address decides that, and there is such a user.
-    /// Everybody else signs on there as everywhere.
+    /// Qualifies a login name with the domain assigned to the local address, provided that the
+    /// domain has such a user. Any other name is returned unchanged.
     pub(crate) fn full_name(&self, name: &str, origin: &Origin) -> String {
         self.by_address(name, origin).unwrap_or_else(|| name.to_owned())
     }
@@ -19,7 +20,8 @@ impl Ground {
         let addresses = domain_addresses(&self.people.text(key::DOMAIN_ADDRESSES)).ok()?;
         let (_, domain) = addresses.into_iter().find(|(address, _)| *address == local)?;
         let full = self.people.canonical(&format!("{}@{domain}", name.trim()));
-        // a name is no address: who is called so goes before whom the directory gave the address, by whatever name leads to him
+        // A login name is not a mail address. The user with this name takes precedence over the
+        // user who owns the matching address, so any name that resolves to the former is used.
         let Some(called) = self.people.called(name.trim(), &domain) else {
             return self.people.login(&full).map(|_| full);
         };

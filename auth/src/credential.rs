@@ -1,18 +1,20 @@
-//! Credentials besides a password's verifier, kept as documents of [`Space::Credential`]: one document each, whose key is the account's id
-//! and the credential's own.
+//! Credentials other than the password verifier. Each is one document in
+//! [`DocumentSpace::Credential`], keyed by the account id followed by the credential id.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Account, AccountId, Space};
 use ring::digest::{SHA256, digest};
 use uuid::Uuid;
 
-/// Id of a credential. Those of which an account has at most one have a fixed id ([`fixed`]).
+/// The id of a credential. A credential that exists at most once per account has a fixed id
+/// ([`fixed`]).
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
 )]
 pub struct CredentialId(pub Uuid);
 
-/// Ids of credentials of which an account has at most one. Never changed, never used for something else.
+/// The ids of credentials that exist at most once per account. They must never be changed or
+/// reused.
 pub(crate) mod fixed {
     use uuid::Uuid;
 
@@ -22,39 +24,40 @@ pub(crate) mod fixed {
         CredentialId(Uuid::from_u128(number))
     }
 
-    /// NT hash of a local user's password, sealed.
+    /// The encrypted NT hash of a local user's password.
     pub(crate) const NT_HASH: CredentialId = id(1);
-    /// Salted keys of SCRAM-SHA-256, sealed.
+    /// The encrypted SCRAM-SHA-256 keys.
     pub(crate) const SCRAM_SHA_256: CredentialId = id(2);
-    /// Second factor of web sign-on.
+    /// The second factor for web logins.
     pub(crate) const TOTP: CredentialId = id(3);
-    /// Since when sessions of the account count.
+    /// The session epoch of the account.
     pub(crate) const SESSIONS: CredentialId = id(5);
-    /// What is kept about a local password itself.
+    /// The metadata and history of a local password.
     pub(crate) const PASSWORD: CredentialId = id(6);
-    /// Highest fixed number; random ids are above it.
+    /// The highest fixed id. Random ids are greater.
     pub(crate) const LAST: u128 = 255;
 }
 
-/// Key of a credential's document.
+/// Returns the document key of a credential.
 pub(crate) fn document_key(account: AccountId, id: CredentialId) -> Vec<u8> {
     [account.0.as_bytes().as_slice(), id.0.as_bytes()].concat()
 }
 
-/// The credential's id in a document's key.
+/// Extracts the credential id from a document key.
 pub(crate) fn id_of(key: &[u8]) -> Option<CredentialId> {
     let id: [u8; 16] = key.get(16..)?.try_into().ok()?;
     Some(CredentialId(Uuid::from_bytes(id)))
 }
 
-/// Account and credential in the key of a document of which an account may have several.
+/// Splits a document key into account id and credential id. Returns `None` for a credential with a
+/// fixed id.
 pub(crate) fn free(key: &[u8]) -> Option<(AccountId, CredentialId)> {
     let id = id_of(key).filter(|id| id.0.as_u128() > fixed::LAST)?;
     let account: [u8; 16] = key.get(..16)?.try_into().ok()?;
     Some((AccountId(Uuid::from_bytes(account)), id))
 }
 
-/// The change that puts (or removes) a credential.
+/// Returns the change that stores a credential, or removes it if `value` is `None`.
 pub(crate) fn put<T: serde::Serialize>(
     account: AccountId,
     id: CredentialId,
@@ -68,13 +71,14 @@ pub(crate) fn put<T: serde::Serialize>(
     Some(posthouse_directory::Change::PutDocument { space: Space::Credential, key, value })
 }
 
-/// Names the verifier of an account's local password without telling it: what rests on a password is over when this changes.
+/// Returns a hash that identifies the account's password verifier without revealing it. Everything
+/// derived from a password becomes invalid when this hash changes.
 pub(crate) fn verifier_hash(account: &Account) -> Option<Vec<u8>> {
     let verifier = account.user()?.password.as_ref()?;
     Some(digest(&SHA256, verifier.0.as_bytes()).as_ref().to_vec())
 }
 
-/// The same, for documents.
+/// Returns [`verifier_hash`] in base64, for use in documents.
 pub(crate) fn verifier_of(account: &Account) -> Option<String> {
     verifier_hash(account).map(|hash| STANDARD.encode(hash))
 }

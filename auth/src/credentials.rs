@@ -1,4 +1,4 @@
-//! Passwords and what else an account has to sign on with, as pages and command line change them.
+//! Management of passwords and other credentials, for the web UI and the CLI.
 
 mod derived;
 #[cfg(test)]

@@ -1,14 +1,14 @@
-//! What decides about who is proven, or wants to try.
+//! Policy decisions that are made before and after credentials are verified.
 //!
-//! | module | question |
+//! | Module | Decision |
 //! | --- | --- |
-//! | `lockout` | were there too many failures, here? |
-//! | `upstream` | may the directory be asked once more, or would that lock the account there? |
-//! | `admission` | may the account be used, from there, by this mechanism? |
-//! | `access` | what do the access rules say? |
-//! | `acting`, `delegates` | may somebody act as somebody else? |
-//! | `leavers` | may a session go on? |
-//! | `offer` | is SCRAM offered, or would it fail for somebody? |
+//! | `lockout` | Has the account or address failed too often? |
+//! | `upstream_throttle` | Could another attempt lock the account in the external directory? |
+//! | `admission` | May the account be used from this address with this mechanism? |
+//! | `access` | Do the access rules allow the service? |
+//! | `proxy_authz`, `delegates` | May one user act as another? |
+//! | `session_monitor` | May an open session continue? |
+//! | `scram_availability` | Does SCRAM work for every user, so that it can be advertised? |
 
 pub(crate) mod access;
 pub(crate) mod acting;

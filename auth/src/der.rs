@@ -1,11 +1,12 @@
-//! The little of DER (X.690) that Kerberos tokens need: low tag numbers, definite lengths, a fixed depth.
+//! The subset of DER (X.690) that Kerberos tokens need: low tag numbers, definite lengths and
+//! bounded depth.
 
-/// One element.
+/// A DER element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Element<'a> {
     pub(crate) tag: u8,
     pub(crate) content: &'a [u8],
-    /// With tag and length.
+    /// The complete encoding, including tag and length.
     pub(crate) whole: &'a [u8],
 }
 
@@ -17,17 +18,17 @@ pub(crate) const BIT_STRING: u8 = 0x03;
 pub(crate) const ENUMERATED: u8 = 0x0a;
 pub(crate) const GENERAL_STRING: u8 = 0x1b;
 
-/// `[number]`, constructed.
+/// Returns the constructed tag `[number]`.
 pub(crate) const fn context(number: u8) -> u8 {
     0xa0 | number
 }
 
-/// `[APPLICATION number]`, constructed.
+/// Returns the constructed tag `[APPLICATION number]`.
 pub(crate) const fn application(number: u8) -> u8 {
     0x60 | number
 }
 
-/// An element as bytes, its length in the shortest form.
+/// Encodes an element, using the shortest form of the length.
 pub fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     let mut out = vec![tag];
     match u8::try_from(content.len()) {
@@ -44,12 +45,12 @@ pub fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Elements one after another.
+/// A reader over a sequence of DER elements.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Reader<'a> {
-    /// The next element, whatever it is.
+    /// Reads the next element, whatever its tag.
     pub(crate) fn next(&mut self) -> Option<Element<'a>> {
         let (&[tag, first], mut rest) = self.0.split_first_chunk::<2>()?;
         if tag & 0x1f == 0x1f {
@@ -70,7 +71,8 @@ impl<'a> Reader<'a> {
         Some(Element { tag, content, whole })
     }
 
-    /// Whether there are only elements in here, and in those that are constructed, at most `depth` deep.
+    /// Returns whether the input consists entirely of valid elements, recursively, nested at most
+    /// `depth` levels deep.
     pub(crate) fn is_sound(mut self, depth: usize) -> bool {
         while !self.0.is_empty() {
             let Some(element) = self.next() else { return false };
@@ -83,7 +85,7 @@ impl<'a> Reader<'a> {
         true
     }
 
-    /// The next element, if it has this tag.
+    /// Reads the next element if it has this tag.
     pub(crate) fn expect(&mut self, tag: u8) -> Option<Reader<'a>> {
         let mut ahead = *self;
         let element = ahead.next().filter(|element| element.tag == tag)?;
@@ -91,18 +93,18 @@ impl<'a> Reader<'a> {
         Some(Reader(element.content))
     }
 
-    /// The content of `[number]`, if that comes next.
+    /// Reads the content of `[number]` if that is the next element.
     pub(crate) fn field(&mut self, number: u8) -> Option<Reader<'a>> {
         self.expect(context(number))
     }
 
-    /// The bytes of the only element in here.
+    /// Returns the content if the input is exactly one element with this tag.
     pub(crate) fn only(mut self, tag: u8) -> Option<&'a [u8]> {
         let content = self.expect(tag)?.0;
         self.0.is_empty().then_some(content)
     }
 
-    /// The only element in here as a number of at most 32 bits, signed or not.
+    /// Parses the input as exactly one signed or unsigned integer of at most 32 bits.
     pub(crate) fn integer(self) -> Option<i64> {
         let bytes = self.only(INTEGER)?;
         if bytes.is_empty() || bytes.len() > 5 {

@@ -1,6 +1,6 @@
-//! Explains failed sign-ons in plain words. Explains only; decides nothing.
+//! Explains failed logins to administrators. This module never affects whether a login succeeds.
 //!
-//! The ticket is parsed with `kerberos_asn1`, which is used here and nowhere else (decision 0006).
+//! Tickets are parsed with `kerberos_asn1`, which is used nowhere else (decision 0006).
 
 mod cause;
 mod ticket;
@@ -13,10 +13,10 @@ use crate::{
     reason::escaped,
 };
 
-/// What was found out and what to do.
+/// The diagnosis of a failed login, with suggested remedies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Explanation {
-    /// [`Cause::code`] of each cause.
+    /// The [`FailureCause::code`] of each cause.
     pub(crate) codes: Vec<String>,
     pub(crate) findings: Vec<String>,
     pub(crate) remedies: Vec<String>,
@@ -31,7 +31,7 @@ impl Explanation {
     }
 }
 
-/// All causes as a table in Markdown, for the guide.
+/// Returns all causes as a Markdown table for the guide.
 #[cfg(test)]
 pub(crate) fn causes_markdown() -> String {
     let mut out = String::from("| code | what it means | what to do |\n| --- | --- | --- |\n");
@@ -42,14 +42,14 @@ pub(crate) fn causes_markdown() -> String {
     out
 }
 
-/// What a ticket is compared with.
+/// The service, host and keytab against which a ticket is compared.
 pub(crate) struct Scene<'a> {
     pub(crate) service: Service,
     pub(crate) host: &'a str,
     pub(crate) keytab: &'a [Entry],
 }
 
-/// What the reason alone tells.
+/// Explains a failure from the error alone.
 pub(crate) fn reason(reason: &Reason) -> Explanation {
     let mut explanation = Explanation::default();
     explanation.add(Cause::of(reason));
@@ -59,7 +59,7 @@ pub(crate) fn reason(reason: &Reason) -> Explanation {
     explanation
 }
 
-/// What the reason and the outside of the ticket tell.
+/// Explains a failure from the error and the ticket's cleartext fields.
 pub(crate) fn ticket(reason: &Reason, ap_req: Option<&[u8]>, scene: &Scene<'_>) -> Explanation {
     let mut explanation = Explanation::default();
     let Some(seen) = ap_req.and_then(ticket::parse) else {
@@ -96,7 +96,8 @@ fn other_service(seen: &ticket::Seen, scene: &Scene<'_>) -> Cause {
     }
 }
 
-/// Narrows down entry by entry: realm, name, encryption type, key version.
+/// Finds the mismatch between ticket and keytab by comparing realm, name, key version and
+/// encryption type.
 fn no_key(seen: &ticket::Seen, scene: &Scene<'_>, reason: &Reason) -> Cause {
     if seen.is_weak() {
         return Cause::WeakEncryption;
@@ -126,7 +127,7 @@ fn no_key(seen: &ticket::Seen, scene: &Scene<'_>, reason: &Reason) -> Cause {
     }
 }
 
-/// Most entries that are spelled out.
+/// The maximum number of keytab entries listed in an explanation.
 const MAX_LISTED: usize = 12;
 
 fn keytab_in_words(seen: &ticket::Seen, scene: &Scene<'_>) -> String {

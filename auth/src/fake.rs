@@ -1,4 +1,4 @@
-//! A directory in memory, and an authenticator over it, for tests.
+//! An in-memory directory for tests, and authenticators that use it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -26,10 +26,10 @@ use crate::{
 
 type Ephemerals = HashMap<(String, Vec<u8>), (Arc<Vec<u8>>, Timestamp)>;
 
-/// Texts by space and key.
+/// Document texts by space and key.
 type Documents = BTreeMap<(Space, Vec<u8>), Arc<str>>;
 
-/// Everything is public so that a test says what it needs.
+/// An in-memory directory. Its fields are public so that each test can set up the state it needs.
 pub(crate) struct Fake {
     pub(crate) accounts: Mutex<Vec<Arc<Account>>>,
     pub(crate) settings: Mutex<HashMap<&'static str, u64>>,
@@ -44,13 +44,13 @@ pub(crate) struct Fake {
     pub(crate) sources: Mutex<Vec<Arc<SourceSpec>>>,
     pub(crate) writes: Mutex<usize>,
     pub(crate) audit: Mutex<Vec<String>>,
-    /// There is no majority.
+    /// Whether the quorum is lost.
     down: AtomicBool,
-    /// Changes are never answered.
+    /// Whether writes hang forever.
     silent: AtomicBool,
-    /// Changes are refused because the disk is full.
+    /// Whether writes fail because the disk is full.
     pub(crate) disk_full: AtomicBool,
-    /// There is no other node.
+    /// Whether this is the only node.
     pub(crate) alone: AtomicBool,
     updates: broadcast::Sender<Update>,
 }
@@ -114,7 +114,7 @@ impl Fake {
         self.silent.store(silent, SeqCst);
     }
 
-    /// Whether a change wants something to be new that is not.
+    /// Returns whether a change requires a key to be new that already exists.
     fn is_taken(&self, change: &Change) -> bool {
         match change {
             Change::All(changes) => changes.iter().any(|change| self.is_taken(change)),
@@ -322,12 +322,14 @@ impl People for Fake {
     }
 }
 
-/// An authenticator with cheap argon2id over `fake`. The folder lives as long as the second part.
+/// Returns an authenticator over `fake` with cheap Argon2id parameters, and the guard of its
+/// temporary directory.
 pub(crate) async fn authenticator(fake: Arc<Fake>) -> (Authenticator, tempfile::TempDir) {
     tuned(fake, 64, Duration::from_millis(1)).await
 }
 
-/// As [`authenticator`], on another node that has joined and got the key of `first`'s vault.
+/// Works like [`authenticator`] for a second node that has joined and received the vault key of
+/// `first`.
 pub(crate) async fn joined(
     fake: Arc<Fake>,
     first: &Authenticator,
@@ -337,7 +339,7 @@ pub(crate) async fn joined(
     open(fake, folder, 64, Duration::from_millis(1)).await
 }
 
-/// With argon2id of so many KiB, and such a least time of a refusal.
+/// Returns an authenticator with the given Argon2id memory cost and minimum failure delay.
 pub(crate) async fn tuned(
     fake: Arc<Fake>,
     memory_kib: u32,
@@ -384,7 +386,7 @@ pub(crate) fn user(name: &str, password: Option<PasswordVerifier>) -> Account {
     }
 }
 
-/// A user of a source that is `principal`.
+/// Returns a user of an external directory with the given Kerberos principal.
 pub(crate) fn mapped(name: &str, source: SourceId, principal: &str) -> Account {
     let mut account = user(name, None);
     account.origin =

@@ -1,5 +1,5 @@
-//! A directory of a few entries, for tests: LDAPS on a free port of this host. What users see of themselves is less than what the
-//! account for reading sees.
+//! A minimal LDAPS server for tests, on a free loopback port. Users can read fewer of their own
+//! attributes than the source's bind account can.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -23,31 +23,31 @@ use crate::Authenticator;
 const READER: &str = "cn=reader,dc=ad,dc=example,dc=test";
 const READER_PASSWORD: &str = "of the reader";
 
-/// An entry that somebody can sign on as.
+/// An entry that can be bound as.
 #[derive(Clone, Default)]
 pub(crate) struct Person {
     pub(crate) dn: String,
-    /// How Active Directory finds it.
+    /// The Active Directory GUID.
     pub(crate) guid: Vec<u8>,
-    /// Other names that it can be bound as.
+    /// Additional bind names.
     pub(crate) names: Vec<String>,
     pub(crate) password: String,
-    /// What the account for reading sees.
+    /// The attributes, all of which the source's bind account can read.
     pub(crate) attributes: BTreeMap<&'static str, String>,
-    /// What is hidden from everybody else.
+    /// The attributes that are hidden from all other users.
     pub(crate) hidden: Vec<&'static str>,
 }
 
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) people: Vec<Person>,
-    /// What binds are refused with, whatever the password is.
+    /// If set, user binds fail with this result regardless of the password.
     pub(crate) refusal: Option<(LdapResultCode, String)>,
-    /// Names that binds came with.
+    /// The names used in bind requests.
     pub(crate) binds: Vec<String>,
 }
 
-/// Ends with the runtime of the test.
+/// A fake LDAP server that runs until the test's runtime shuts down.
 #[derive(Clone)]
 pub(crate) struct FakeDirectory {
     state: Arc<Mutex<State>>,
@@ -79,7 +79,7 @@ impl FakeDirectory {
         Self { state, controller, ca: made.cert.pem() }
     }
 
-    /// The source that is read from it.
+    /// Returns a source configuration that points to this server.
     pub(crate) fn source(&self, auth: &Authenticator, kind: SourceKind) -> SourceSpec {
         SourceSpec {
             id: SourceId(fresh_id()),
@@ -105,7 +105,8 @@ impl FakeDirectory {
         act(&mut self.state.lock())
     }
 
-    /// Names that were signed on with since the last question; that of the account for reading is `reader`.
+    /// Returns the bind names used since the last call. The source's bind account appears as
+    /// `reader`.
     pub(crate) fn binds(&self) -> Vec<String> {
         let binds = self.with(|state| std::mem::take(&mut state.binds));
         let short = |name: String| if name == READER { "reader".to_owned() } else { name };

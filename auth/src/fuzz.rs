@@ -1,4 +1,4 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Fuzzing entry points. Each panics if an invariant is violated.
 
 use posthouse_cluster::Timestamp;
 
@@ -13,14 +13,16 @@ use crate::{
     },
 };
 
-/// Takes any bytes as the first token of a sign-on: finds the AP-REQ, reads the outside of its ticket and explains it.
-/// Nothing reaches beyond the token, and what an administrator would see has no control characters.
+/// Treats arbitrary bytes as the first token of a login: finds the AP-REQ, parses the ticket's
+/// cleartext fields and explains them. Checks that no slice extends beyond the token and that the
+/// explanation has no control characters.
 pub fn token(data: &[u8]) {
     if let Some(ap_req) = Token::parse(data).ap_req() {
         assert!(data.as_ptr_range().contains(&ap_req.as_ptr()) || ap_req.is_empty());
         ticket(ap_req);
     }
-    // without the outside, which is hard to keep sound while the inside changes
+    // The input is also tried as a bare AP-REQ, because mutations rarely keep the outer framing
+    // valid.
     ticket(data);
 }
 
@@ -37,7 +39,8 @@ fn ticket(ap_req: &[u8]) {
     }
 }
 
-/// Takes any bytes as an uploaded keytab. What is kept of it has no weak keys and is a keytab itself.
+/// Treats arbitrary bytes as an uploaded keytab. Checks that the filtered copy is a valid keytab
+/// without weak keys.
 pub fn keytab(data: &[u8]) {
     let Ok(keytab) = Keytab::parse(data) else { return };
     assert!(keytab.file.len() <= data.len());
@@ -50,16 +53,16 @@ pub fn keytab(data: &[u8]) {
     assert_eq!(again.file, keytab.file);
 }
 
-/// A keytab to begin with: `imap/mail.example.test@R`, key version 2, AES-256; the key is zeros.
+/// A seed keytab: `imap/mail.example.test@R`, key version 2, AES-256, with an all-zero key.
 pub const KEYTAB: &[u8] =
     b"\x05\x02\0\0\0\x3f\0\x02\0\x01R\0\x04imap\0\x11mail.example.test\0\0\0\x01\0\0\0\0\x02\0\x12\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x02";
 
-/// A NEGOTIATE of a client that offers everything.
+/// A NEGOTIATE message from a client that offers every option.
 pub const NTLM_NEGOTIATE: &[u8] =
     b"NTLMSSP\0\x01\0\0\0\x97\x82\x08\xe2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
-/// Takes any bytes as messages of an NTLM exchange, with SPNEGO around them or without. Nobody who does not know the password is
-/// ever proven.
+/// Treats arbitrary bytes as NTLM messages, with or without SPNEGO. Checks that authentication
+/// never succeeds without the password.
 pub fn ntlm(data: &[u8]) {
     let inside = Init::parse(data).and_then(|init| init.token);
     let inside = inside.or_else(|| Answer::parse(data).and_then(|answer| answer.token));

@@ -1,5 +1,5 @@
-//! How many connections a service takes: in all, from one address, and of one user. Many people share an address, so a connection counts
-//! for the address only until somebody has signed on.
+//! Limits the connections of a service: in total, per address and per user. Many users can share
+//! one address, so a connection counts against its address only until the client authenticates.
 
 use std::{
     collections::HashMap,
@@ -17,21 +17,21 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::ServerTls;
 
-/// Why a connection is not taken.
+/// The limit that a connection exceeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// The service has as many connections as it takes.
+    /// The service has reached its total connection limit.
     #[error("too many connections")]
     Full,
-    /// This address has as many connections as one address may have.
+    /// The client address has reached its connection limit.
     #[error("too many connections from this address")]
     AddressFull,
-    /// This user has as many connections as one may have.
+    /// The user has reached the per-user connection limit.
     #[error("too many connections of this user")]
     UserFull,
 }
 
-/// Who a connection counts for.
+/// The address or user against which a connection is counted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Holder {
     Address(IpAddr),
@@ -45,7 +45,7 @@ struct Counts {
 }
 
 impl Counts {
-    /// One more, if there are fewer than `most`.
+    /// Increments the count for `key` if it is below `limit`, and returns whether it did.
     fn take(&mut self, holder: Holder, most: u64) -> bool {
         let used = self.held.get(&holder).copied().unwrap_or(0);
         let free = (used as u64) < most;
@@ -65,9 +65,10 @@ impl Counts {
     }
 }
 
-/// Most clients at a time that are told why they are turned away: under TLS that costs as much as letting them in.
+/// The maximum number of rejection messages sent concurrently. Over TLS, sending one costs as much
+/// as accepting the connection.
 const FAREWELLS: usize = 16;
-/// How long one of them may take to hear it.
+/// The timeout for sending a rejection message.
 const FAREWELL: Duration = Duration::from_secs(5);
 
 struct Inner {
@@ -75,11 +76,11 @@ struct Inner {
     farewells: Semaphore,
 }
 
-/// Counts the connections of one service. Cheap to clone; clones share the counts.
+/// Counts and limits the connections of one service. Clones are cheap and share the counts.
 #[derive(Clone)]
 pub struct Gate(Arc<Inner>);
 
-/// A place at the gate; given back when dropped.
+/// A permit for one connection, which is released on drop.
 pub struct Pass {
     gate: Gate,
     holder: Holder,
@@ -93,13 +94,13 @@ impl Default for Gate {
 }
 
 impl Gate {
-    /// A gate without connections.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes a place for a connection from `address`, if there are fewer than `total` in all and fewer than
-    /// `per_address` from there. An IPv6 /64 counts as one address.
+    /// Acquires a permit for a connection from `address` if there are fewer than `total`
+    /// connections overall and fewer than `per_address` from that address. An IPv6 /64 counts as
+    /// one address.
     pub fn enter(&self, address: IpAddr, total: u64, per_address: u64) -> Result<Pass, Refused> {
         let holder = Holder::Address(network(address));
         let mut counts = self.0.counts.lock();
@@ -114,13 +115,14 @@ impl Gate {
         Ok(Pass { gate: self.clone(), holder })
     }
 
-    /// Connections now.
+    /// Returns the current number of connections.
     pub fn connections(&self) -> usize {
         self.0.counts.lock().total
     }
 
-    /// Tells a client that is turned away why, in the words of its protocol, and closes; under TLS if `tls` is given, where the client
-    /// begins with that. When many come at a time, some hear nothing.
+    /// Sends a protocol-specific rejection message and closes the connection. Pass `tls` on ports
+    /// with implicit TLS. If too many rejections are in progress, the connection is closed without
+    /// a message.
     pub async fn turn_away(&self, stream: TcpStream, tls: Option<&ServerTls>, words: &str) {
         let Ok(_place) = self.0.farewells.try_acquire() else { return };
         let _ = timeout(FAREWELL, say(stream, tls, words)).await;
@@ -142,8 +144,8 @@ async fn say(mut stream: TcpStream, tls: Option<&ServerTls>, words: &str) -> io:
 }
 
 impl Pass {
-    /// Somebody has signed on. From now on the connection counts for that user, who may have `per_user` of them, and leaves its place at
-    /// the address to others.
+    /// Transfers the connection from the address's count to that of the authenticated user, who may
+    /// have at most `per_user` connections.
     pub fn signed_on(&mut self, user: AccountId, per_user: u64) -> Result<(), Refused> {
         let holder = Holder::User(user);
         if holder == self.holder {
@@ -168,7 +170,8 @@ impl Drop for Pass {
     }
 }
 
-/// What is counted as one address: an IPv6 /64.
+/// Returns the address under which a client is counted: the IPv4 address, or the /64 prefix of an
+/// IPv6 address.
 pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => {

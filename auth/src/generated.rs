@@ -1,12 +1,13 @@
-//! Passwords that nobody thought of.
+//! Generates random passwords.
 
 use rand::Rng;
 
-/// Without characters that look alike.
+/// The alphabet, which omits easily confused characters.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
-/// A random password of nearly 100 bits, in groups that are easy to type. It begins with a capital and has a digit, since rules can
-/// ask for every kind of character.
+/// Generates a random password with nearly 100 bits of entropy, in groups that are easy to type. It
+/// starts with an upper-case letter and contains a digit, because the password policy can require
+/// every character class.
 pub fn generate_password() -> String {
     loop {
         let mut text = random();

@@ -1,4 +1,4 @@
-//! What a session was begun with.
+//! The credentials and account state on which a session depends.
 
 use posthouse_directory::{Account, AccountId};
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,8 @@ use crate::{
     ground::Ground,
 };
 
-/// Number of times that all sessions of an account were ended: those that were begun under another number are over.
+/// A counter that is incremented to end all sessions of an account. Sessions from a different epoch
+/// are invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Epoch {
@@ -22,21 +23,23 @@ impl Epoch {
     }
 }
 
-/// What a session was begun with, and must still have to go on. Also what is kept of a web session.
+/// The state at login that must remain valid for a session to continue. It is also stored as part
+/// of a web session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Grant {
     pub(crate) account: AccountId,
     pub(crate) mechanism: Mechanism,
-    /// Hash of the local password's verifier at that time: whoever changes a password that somebody else may know puts
-    /// that somebody out.
+    /// The hash of the local password verifier at login. Changing a compromised password thereby
+    /// ends the attacker's sessions.
     #[serde(default)]
     pub(crate) password: Option<Vec<u8>>,
-    /// The application password that was used.
+    /// The app password or registered certificate that was used.
     #[serde(default)]
     pub(crate) credential: Option<CredentialId>,
     #[serde(default)]
     pub(crate) epoch: u64,
-    /// What the service account signed on with, if it acts as this one: the session ends with either.
+    /// The proxy user's own grant, in a proxy session. The session ends when either grant becomes
+    /// invalid.
     #[serde(default)]
     pub(crate) acting: Option<Box<Grant>>,
 }

@@ -1,4 +1,5 @@
-//! What every room stands on: who there is, what time it is, and what secrets are sealed with. It knows nobody.
+//! The dependencies shared by all authentication modules: directory, clock and vault. This module
+//! depends on none of the others.
 
 use std::sync::Arc;
 
@@ -21,13 +22,13 @@ impl Ground {
         self.clock.now()
     }
 
-    /// How an account is called in the audit log.
+    /// Returns the name of an account for the audit log, or its id if the account does not exist.
     pub(crate) fn name_of(&self, account: AccountId) -> String {
         let known = self.people.account(account);
         known.map_or_else(|| account.0.to_string(), |account| account.name.clone())
     }
 
-    /// The credential of that id, if there is one and it can be read.
+    /// Returns the credential with this id if it exists and can be parsed.
     pub(crate) fn credential<T: DeserializeOwned>(
         &self,
         account: AccountId,
@@ -37,8 +38,9 @@ impl Ground {
         serde_json::from_str(&text).ok()
     }
 
-    /// HMAC-SHA-256 of `parts`, each with its length, under a key that only nodes of this cluster have. Another `purpose`, another
-    /// key. For secrets that cannot be guessed: long random ones, or ones that are forgotten after minutes.
+    /// Computes HMAC-SHA-256 over the length-prefixed `parts`, with a key derived from the vault
+    /// key and `purpose`. The hash is fast, so it is suitable only for long random secrets and for
+    /// hashes that are discarded within minutes.
     pub(crate) fn keyed_hash(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
         let root = hmac::Key::new(hmac::HMAC_SHA256, &self.vault.key());
         let key = hmac::sign(&root, format!("posthouse keyed hash: {purpose}").as_bytes());

@@ -1,16 +1,17 @@
-//! What is written down at most once an hour, so that a busy program does not write a line for each of its sign-ons.
+//! Limits a recurring write to once an hour, so that a busy client does not cause a write for every
+//! login.
 
 use std::{collections::HashMap, hash::Hash, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 
-/// Pause between two lines about the same.
+/// The minimum interval between two writes for the same key.
 const EVERY: Duration = Duration::from_secs(3_600);
-/// Things that a node remembers having written about.
+/// The maximum number of keys that a node tracks.
 const MAX_REMEMBERED: usize = 65_536;
 
-/// When this node last wrote about each.
+/// The time of this node's last write for each key.
 pub(crate) struct Hourly<K>(Mutex<HashMap<K, Timestamp>>);
 
 impl<K> Default for Hourly<K> {
@@ -20,7 +21,8 @@ impl<K> Default for Hourly<K> {
 }
 
 impl<K: Eq + Hash> Hourly<K> {
-    /// Whether there is something to write. `kept` is what the directory has, by whatever node; it is read only if this one does not remember.
+    /// Returns whether a write is due. `stored` returns the time of the last write by any node, and
+    /// is called only if this node has no recent record.
     pub(crate) fn is_due(
         &self,
         key: K,
@@ -41,7 +43,8 @@ impl<K: Eq + Hash> Hourly<K> {
     }
 }
 
-/// A time far ahead is not: some clock was wrong, and would otherwise keep it from being written for as long.
+/// Returns whether `at` is within one interval of `now`. A time far in the future comes from a
+/// wrong clock and must not suppress writes.
 fn is_recent(at: Timestamp, now: Timestamp) -> bool {
     now < at.after(EVERY) && at < now.after(EVERY)
 }

@@ -1,4 +1,4 @@
-//! Where a sign-on comes from, and who it turns out to be.
+//! The origin of a login and the resulting identity.
 
 use std::{net::IpAddr, path::PathBuf, sync::Arc};
 
@@ -7,54 +7,57 @@ use posthouse_directory::{Account, Rights, State};
 
 use crate::{ClientChain, CredentialId, Mechanism, Reason, Service, TlsFacts, grant::Grant};
 
-/// How to make an authenticator.
+/// The configuration of an authenticator.
 #[derive(Clone, Debug)]
 pub struct AuthOptions {
-    /// Folder in the node's state for the vault key and the decrypted keytab (memory file where possible).
+    /// The directory in the node's state that holds the vault key, and the decrypted keytab if an
+    /// in-memory file is not possible.
     pub folder: PathBuf,
-    /// This node's host name, as clients know it: the host part of service names.
+    /// This node's host name as clients know it, which is the host part of its service principal
+    /// names.
     pub host: String,
 }
 
-/// Where a sign-on comes from.
+/// The service and connection on which a login arrives.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Origin {
-    /// Which service.
     pub service: Service,
-    /// Peer's address.
+    /// The client's address.
     pub address: IpAddr,
-    /// Address of ours that the peer connected to, where that is known.
+    /// The local address that the client connected to, if known.
     pub local: Option<IpAddr>,
-    /// Whether the connection is under TLS.
+    /// Whether the connection uses TLS.
     pub tls: bool,
-    /// tls-server-end-point channel binding (RFC 5929): hash of our certificate.
+    /// The tls-server-end-point channel binding (RFC 5929), a hash of the server certificate.
     pub channel_binding: Option<Vec<u8>>,
-    /// tls-exporter channel binding (RFC 9266): a value that only the two ends of this very connection know.
+    /// The tls-exporter channel binding (RFC 9266), which only the two ends of this connection
+    /// know.
     pub exporter: Option<Vec<u8>>,
-    /// What the client showed in the handshake; nobody has judged it yet.
+    /// The certificate chain that the client presented in the handshake. It has not been validated
+    /// yet.
     pub certificate: Option<ClientChain>,
 }
 
 impl Origin {
-    /// A connection in the clear.
+    /// Creates the origin of a plaintext connection.
     pub fn new(service: Service, address: IpAddr) -> Self {
         let (channel_binding, exporter, certificate) = (None, None, None);
         Self { service, address, local: None, tls: false, channel_binding, exporter, certificate }
     }
 
-    /// The same, to this address of ours.
+    /// Sets the local address that the client connected to.
     pub fn to(self, local: Option<IpAddr>) -> Self {
         Self { local: local.map(|local| local.to_canonical()), ..self }
     }
 
-    /// The same under TLS.
+    /// Marks the connection as using TLS.
     pub fn under_tls(self, facts: TlsFacts) -> Self {
         let TlsFacts { end_point, exporter, certificate } = facts;
         Self { tls: true, channel_binding: end_point, exporter, certificate, ..self }
     }
 
-    /// In the clear, or under TLS if there are facts of it.
+    /// Creates the origin of a connection, which uses TLS if `tls` is given.
     pub fn over(service: Service, address: IpAddr, tls: Option<&TlsFacts>) -> Self {
         let origin = Self::new(service, address);
         match tls {
@@ -64,35 +67,36 @@ impl Origin {
     }
 }
 
-/// Who this is.
+/// An authenticated user.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The account.
     pub account: Arc<Account>,
-    /// How it was proven.
+    /// The mechanism that authenticated the user.
     pub mechanism: Mechanism,
-    /// What it may administer.
+    /// The user's administrative rights.
     pub rights: Rights,
-    /// The service account that signed on, if it acts as somebody else: `account` is whose mailbox it is.
+    /// The user who authenticated, in a proxy or delegate session. `account` is then the owner of
+    /// the mailbox.
     pub acting: Option<Arc<Account>>,
-    /// What the session must still have to go on.
+    /// The state that must remain valid for the session to continue.
     pub(crate) grant: Grant,
 }
 
 impl Identity {
-    /// The application password that proved it.
+    /// Returns the app password or registered certificate that was used to authenticate.
     pub fn credential(&self) -> Option<CredentialId> {
         self.grant.credential
     }
 }
 
-/// Whether an account may be acted as: also a shared mailbox, as which nobody signs on.
+/// Checks that another user may act as this account. A shared mailbox qualifies even though it
+/// cannot log in.
 pub(crate) fn openable(account: &Account, now: Timestamp) -> Result<(), Reason> {
     let is_shared = account.state != State::Enabled && account.state.is_in_use();
     if is_shared && account.user().is_some() { Ok(()) } else { usable(account, now) }
 }
 
-/// Whether an account may sign on or stay signed on.
+/// Checks that an account may log in or stay logged in.
 pub(crate) fn usable(account: &Account, now: Timestamp) -> Result<(), Reason> {
     let Some(user) = account.user() else { return Err(Reason::UnknownUser) };
     match &account.state {

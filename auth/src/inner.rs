@@ -1,4 +1,4 @@
-//! What all sign-ons of a node share.
+//! The state shared by all logins on a node.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -44,20 +44,21 @@ use crate::{
     vault::Vault,
 };
 
-/// Every refused password is answered after at least this long, whatever was looked at: unknown users, wrong passwords
-/// and lock-outs look the same from outside.
+/// The minimum response time for a failed password login. It makes unknown users, wrong passwords
+/// and lockouts indistinguishable.
 const FAILURE_FLOOR: Duration = Duration::from_millis(300);
-/// Passwords of one account that are checked at the same time; otherwise many guesses at once would outrun the lock-out.
+/// The maximum number of concurrent password checks for one account. Without it, parallel guesses
+/// could outrun the lockout.
 const CONCURRENT_GUESSES: usize = 3;
-/// Most Kerberos sign-ons that wait for a thread; one takes less than a millisecond.
+/// The maximum number of Kerberos logins queued for a thread. Each takes less than a millisecond.
 const MAX_WAITING: usize = 1_024;
-/// Passwords that are proven by a KDC at the same time, and that wait.
+/// The maximum number of concurrent password checks against a KDC.
 const KDC_CALLS: usize = 8;
 const MAX_KDC_WAITING: usize = 64;
-/// Accounts are spread over so many queues.
+/// The number of queues over which accounts are distributed.
 const QUEUES: usize = 1_024;
 
-/// What tests make smaller.
+/// Parameters that tests reduce.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tuning {
     pub(crate) cost: Cost,
@@ -70,69 +71,70 @@ impl Default for Tuning {
     }
 }
 
-/// A failed sign-on before it is recorded.
+/// A failed login that has not been recorded yet.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) reason: Reason,
-    /// Name or principal, if known.
+    /// The login name or principal, if known.
     pub(crate) name: String,
-    /// Whose account it would have been.
+    /// The account that the login was for, if known.
     pub(crate) account: Option<Arc<Account>>,
     pub(crate) explanation: Box<Explanation>,
 }
 
 impl Failure {
-    /// Explained by its reason alone.
+    /// Creates a failure that is explained by its error alone.
     pub(crate) fn new(reason: Reason, name: &str, account: Option<Arc<Account>>) -> Self {
         let explanation = Box::new(explain::reason(&reason));
         Self { reason, name: name.to_owned(), account, explanation }
     }
 }
 
-/// All parts of the house. Only what brings several of them together takes it whole.
+/// All components of the authenticator. Only code that coordinates several components takes the
+/// whole state.
 pub(crate) struct Inner {
     pub(crate) ground: Arc<Ground>,
     pub(crate) tuning: Tuning,
-    /// Argon2id.
+    /// The Argon2id hasher.
     pub(crate) local: Arc<Local>,
     pub(crate) lockout: Lockout,
     pub(crate) sessions: Sessions,
     pub(crate) failures: Arc<Failures>,
-    /// Uses of application passwords that were written down.
+    /// Limits how often the use of an app password is recorded.
     pub(crate) uses: Hourly<CredentialId>,
     pub(crate) last_sign_ons: LastSignOns,
-    /// Verifiers for when a directory is away.
+    /// The password verifiers used while an external directory is unreachable.
     pub(crate) cached: Arc<Cached>,
-    /// Names and passwords of single requests that were right.
+    /// Recently verified HTTP Basic credentials.
     pub(crate) proofs: Arc<Proofs>,
-    /// Wrong passwords that were sent to a directory.
+    /// Limits the wrong passwords that are sent to an external directory.
     pub(crate) upstream: Upstream,
-    /// Codes of second factors that were used on this node.
+    /// The TOTP codes that were used on this node.
     pub(crate) used_codes: UsedCodes,
     pub(crate) admission: Arc<Admission>,
     pub(crate) acting: Acting,
-    /// Open sessions.
     pub(crate) leavers: Arc<Leavers>,
     pub(crate) keytabs: Arc<Keytabs>,
     pub(crate) realms: Realms,
-    /// For calls of the Kerberos library that only compute.
+    /// The pool for Kerberos library calls that are CPU-bound.
     pub(crate) kerberos: Pool,
-    /// For those that wait for a KDC, so that a silent one keeps nobody else waiting.
+    /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
+    /// delay other logins.
     pub(crate) kdc: Arc<Pool>,
     pub(crate) directories: Arc<Directories>,
     pub(crate) replays: Arc<Replays>,
     pub(crate) certificates: Certificates,
-    /// Whether SCRAM works for everybody.
+    /// Whether SCRAM works for every user.
     pub(crate) scram: Arc<offer::Everybody>,
-    /// Who verifies the tokens of OAUTHBEARER.
+    /// The verifier of OAUTHBEARER tokens.
     pub(crate) bearer: OnceLock<Arc<dyn TokenVerifier>>,
-    /// The domain that this machine is a member of.
+    /// The Active Directory domain that the cluster has joined.
     pub(crate) domain: Arc<ntlm::Domain>,
     queues: Vec<Semaphore>,
     random: RandomState,
 }
 
-/// Everything stands on it.
+/// Gives direct access to the shared context.
 impl Deref for Inner {
     type Target = Ground;
 
@@ -191,7 +193,8 @@ impl Inner {
         self.keytabs.acceptor().is_some()
     }
 
-    /// Takes the directory's keytab into use, and the controllers of its sources, on a blocking thread.
+    /// Reloads the keytab and the KDC addresses of the sources from the directory, on a blocking
+    /// thread.
     pub(crate) async fn follow_keytab(self: &Arc<Self>) {
         let inner = self.clone();
         let follow = move || {
@@ -201,7 +204,8 @@ impl Inner {
         let _ = tokio::task::spawn_blocking(follow).await;
     }
 
-    /// The queue that guesses at this account, or at this name that nobody has, wait in.
+    /// Returns the semaphore that limits concurrent attempts for this account, or for this name if
+    /// it is unknown.
     pub(crate) fn queue(&self, name: &str, account: Option<&Account>) -> Option<&Semaphore> {
         let hash = match account {
             Some(account) => self.random.hash_one(account.id),
@@ -210,13 +214,13 @@ impl Inner {
         self.queues.get(hash as usize % QUEUES)
     }
 
-    /// Whether failures from this address do not lock it out: many people are behind it.
+    /// Returns whether the address is exempt from lockout, typically because many users share it.
     fn is_exempt(&self, address: IpAddr) -> bool {
         let text = self.people.text(key::LOCKOUT_EXEMPT);
         ntlm::contains(&text, address)
     }
 
-    /// Logs and counts a sign-on.
+    /// Logs a successful login and updates the metrics and the last login time.
     pub(crate) fn accepted(&self, identity: &Identity, origin: &Origin) {
         let mechanism = identity.mechanism.name();
         metrics::counter!("posthouse_auth_accepted_total", "mechanism" => mechanism).increment(1);
@@ -224,12 +228,12 @@ impl Inner {
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
             mechanism, name = %escaped(&identity.account.name), "signed on"
         );
-        // of who signed on, not of whose mailbox it is
+        // The last login belongs to the user who authenticated, not to the owner of the mailbox.
         let who = identity.acting.as_ref().unwrap_or(&identity.account);
         self.last_sign_ons.note(who.id, origin.service, self.now());
     }
 
-    /// Logs, counts and records a refusal; locks out after too many guesses.
+    /// Logs and records a failed login, and applies the lockout after too many guesses.
     pub(crate) fn refused(
         &self,
         failure: Failure,

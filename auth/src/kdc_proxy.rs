@@ -1,46 +1,48 @@
-//! Messages of the Kerberos KDC Proxy Protocol (MS-KKDCP §2.2.2): a Kerberos message as it goes over TCP, wrapped in DER.
+//! Messages of the Kerberos KDC Proxy Protocol (MS-KKDCP §2.2.2), which wrap a TCP-framed Kerberos
+//! message in DER.
 
 use crate::der::{self, GENERAL_STRING, OCTET_STRING, Reader, SEQUENCE, context, element};
 
-/// Largest Kerberos message in bytes, either way; tickets with large PACs stay below 64 KiB.
+/// The maximum size of a Kerberos request or reply, in bytes. Tickets with large PACs stay below 64
+/// KiB.
 pub const MAX_KDC_MESSAGE: usize = 128 * 1024;
 
-/// Who a message is for (MS-KKDCP §3.2.5.1).
+/// The service to which a message is addressed (MS-KKDCP §3.2.5.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KdcService {
-    /// An AS-REQ or TGS-REQ: port 88.
+    /// An AS-REQ or TGS-REQ, for port 88.
     Kerberos,
-    /// A change of a password (RFC 3244): port 464.
+    /// A password change request (RFC 3244), for port 464.
     ChangePassword,
 }
 
-/// A KDC-PROXY-MESSAGE of a client.
+/// A KDC-PROXY-MESSAGE from a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KdcRequest {
-    /// The Kerberos message with its four octets of length (RFC 4120 §7.2.2).
+    /// The Kerberos message, including its four-octet length prefix (RFC 4120 §7.2.2).
     pub message: Vec<u8>,
-    /// Realm that the client wants to reach, if it says so.
+    /// The target realm, if the client specifies one.
     pub realm: Option<String>,
-    /// Who it is for.
+    /// The service to which the message is addressed.
     pub service: KdcService,
 }
 
-/// Why a message is not passed on.
+/// The reason why a message is not forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KdcProxyError {
-    /// The wrapping is not what MS-KKDCP says, or something follows it.
+    /// The wrapper does not conform to MS-KKDCP or has trailing data.
     #[error("this is no KDC-PROXY-MESSAGE")]
     Malformed,
-    /// The Kerberos message is empty, too long, or its length is wrong.
+    /// The Kerberos message is empty or too long, or its length prefix is wrong.
     #[error("the Kerberos message has not the length that it says")]
     Length,
-    /// Neither a request for a ticket nor a change of a password: nothing else is passed on.
+    /// The message is neither a ticket request nor a password change. No other type is forwarded.
     #[error("this kind of Kerberos message is not passed on")]
     Kind,
 }
 
 impl KdcRequest {
-    /// Reads what a client sent.
+    /// Decodes a client's request.
     pub fn decode(bytes: &[u8]) -> Result<Self, KdcProxyError> {
         if bytes.len() > MAX_KDC_MESSAGE + 1024 {
             return Err(KdcProxyError::Length);
@@ -53,7 +55,7 @@ impl KdcRequest {
             Some(field) => Some(realm(field).ok_or(KdcProxyError::Malformed)?),
             None => None,
         };
-        // how to look for a controller: ours are known
+        // The DC locator hint is ignored, because the domain controllers are already known.
         let _ = fields.field(2);
         if !fields.0.is_empty() || !outside.0.is_empty() {
             return Err(KdcProxyError::Malformed);
@@ -62,7 +64,7 @@ impl KdcRequest {
         Ok(Self { message, realm, service })
     }
 
-    /// Wraps a request, as a client does.
+    /// Encodes a request as a client would.
     pub fn encode(&self) -> Vec<u8> {
         let mut fields = element(context(0), &element(OCTET_STRING, &self.message));
         if let Some(realm) = &self.realm {
@@ -72,7 +74,7 @@ impl KdcRequest {
     }
 }
 
-/// Wraps what a controller answered, length included.
+/// Wraps a KDC's reply, which must include its length prefix.
 pub fn encode_kdc_reply(message: &[u8]) -> Vec<u8> {
     element(SEQUENCE, &element(context(0), &element(OCTET_STRING, message)))
 }
@@ -84,7 +86,8 @@ fn realm(field: der::Reader<'_>) -> Option<String> {
     (!text.is_empty() && text.len() <= 255 && text.chars().all(plain)).then(|| text.to_owned())
 }
 
-/// AS-REQ (RFC 4120 §5.4.1), TGS-REQ, or a change of a password by its version number (RFC 3244 §2).
+/// Classifies a message as an AS-REQ (RFC 4120 §5.4.1) or TGS-REQ by its tag, or as a password
+/// change by its version number (RFC 3244 §2).
 fn kind(message: &[u8]) -> Result<KdcService, KdcProxyError> {
     let (length, inside) = message.split_first_chunk::<4>().ok_or(KdcProxyError::Length)?;
     if inside.len() != u32::from_be_bytes(*length) as usize || inside.len() > MAX_KDC_MESSAGE {

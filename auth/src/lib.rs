@@ -1,8 +1,10 @@
-//! How they prove it: passwords, Kerberos, SASL, HTTP Negotiate, sessions, lock-out, explanations.
+//! Authentication: passwords, Kerberos, SASL, HTTP Negotiate, sessions, lockout and failure
+//! diagnostics.
 //!
-//! Every protocol asks [`Authenticator`] and gets an [`Identity`] or a [`Reason`]. SASL exchanges are
-//! driven by [`Exchange`], which knows no protocol.
-// Not `forbid`: the bindings of GSSAPI need unsafe, in their own module with a reason.
+//! Every protocol calls [`Authenticator`] and receives an [`Identity`] or an [`AuthError`]. SASL
+//! exchanges are driven by [`Exchange`], which is independent of the application protocol.
+// This is `deny` rather than `forbid` because the GSS-API bindings need unsafe code. Each such
+// module states its reason.
 #![deny(unsafe_code)]
 
 mod authenticator;

@@ -1,4 +1,5 @@
-//! Machine accounts of this cluster in directories, as they are remembered beside their sources.
+//! The cluster's machine accounts in external directories, which are stored alongside their
+//! sources.
 
 use std::sync::Arc;
 
@@ -9,19 +10,19 @@ use zeroize::Zeroizing;
 
 use crate::{people::People, vault::Vault};
 
-/// Context under which the vault seals a machine's password.
+/// The vault context for encrypting a machine account's password.
 pub(crate) const PASSWORD_CONTEXT: &str = "machine.password";
 
 /// A machine account and its source.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Whose document it is.
+    /// The source to which the account belongs.
     pub source: SourceId,
-    /// What is remembered.
+    /// The stored account data.
     pub machine: Machine,
 }
 
-/// All machine accounts that a directory has.
+/// Returns all stored machine accounts.
 pub(crate) fn members(people: &dyn People) -> Vec<Member> {
     let member = |(key, text): (Vec<u8>, Arc<str>)| {
         let source = SourceId(uuid::Uuid::from_slice(&key).ok()?);
@@ -30,7 +31,8 @@ pub(crate) fn members(people: &dyn People) -> Vec<Member> {
     people.documents(Space::Machine, &[]).into_iter().filter_map(member).collect()
 }
 
-/// The password of a machine account; `None` if it was sealed with another vault key.
+/// Decrypts a machine account's password. Returns `None` if it was encrypted with a different vault
+/// key.
 pub(crate) fn password(vault: &Vault, key: &MachineKey) -> Option<Zeroizing<String>> {
     let sealed = STANDARD.decode(&key.secret).ok()?;
     let secret = vault.unseal(PASSWORD_CONTEXT, &sealed)?;

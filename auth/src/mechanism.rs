@@ -1,26 +1,28 @@
-//! The one table of mechanisms: which is offered where. Protocols, tests and docs are derived from it.
+//! The table of authentication mechanisms and the services that offer them. Protocols, tests and
+//! documentation are derived from it.
 
-/// A service that is signed on to.
+/// A service to which clients authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Service {
     /// IMAP.
     Imap,
     /// SMTP submission.
     Submission,
-    /// LDAP address book.
+    /// The LDAP address book.
     Ldap,
-    /// Pages and API.
+    /// The web UI and the API.
     Http,
     /// POP3.
     Pop3,
-    /// Calendars and contacts.
+    /// CalDAV and CardDAV.
     Dav,
-    /// Programs that speak JMAP with a name and a password. Our pages are [`Service::Http`] there, too.
+    /// JMAP clients that authenticate with a name and password. The web UI counts as
+    /// [`Service::Http`] even when it uses JMAP.
     Jmap,
 }
 
 impl Service {
-    /// How it is called in docs.
+    /// Returns the name used in the documentation.
     pub const fn title(self) -> &'static str {
         match self {
             Self::Imap => "IMAP",
@@ -33,11 +35,11 @@ impl Service {
         }
     }
 
-    /// All of them.
+    /// All services.
     pub const ALL: &[Self] =
         &[Self::Imap, Self::Pop3, Self::Submission, Self::Ldap, Self::Http, Self::Dav, Self::Jmap];
 
-    /// How it is called in rules and in lists of services that a password is for.
+    /// Returns the keyword used in access rules and in the service lists of app passwords.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Imap => "imap",
@@ -50,12 +52,12 @@ impl Service {
         }
     }
 
-    /// The service of that word.
+    /// Returns the service with this keyword.
     pub fn named(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|service| service.word() == word)
     }
 
-    /// Service part of Kerberos principals: `imap/host@REALM`.
+    /// Returns the service part of the Kerberos principal, such as `imap` in `imap/host@REALM`.
     pub const fn kerberos_name(self) -> &'static str {
         match self {
             Self::Imap => "imap",
@@ -68,7 +70,8 @@ impl Service {
 }
 
 impl Service {
-    /// Service names that clients ask tickets for; Outlook asks for `SMTPSVC`. Compared without case, as Active Directory does.
+    /// Returns the service names for which clients request tickets. Outlook requests `SMTPSVC`.
+    /// Names are compared case-insensitively, as in Active Directory.
     pub const fn accepted_names(self) -> &'static [&'static str] {
         match self {
             Self::Imap => &["imap"],
@@ -80,7 +83,7 @@ impl Service {
     }
 }
 
-/// A way to prove an identity.
+/// An authentication mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Mechanism {
     /// RFC 4616.
@@ -93,7 +96,7 @@ pub enum Mechanism {
     GssSpnego,
     /// RFC 4559 (HTTP only).
     Negotiate,
-    /// A password handed over by the protocol itself: LDAP simple bind, IMAP LOGIN, HTTP form.
+    /// A password supplied by the protocol itself: LDAP simple bind, IMAP LOGIN or an HTTP form.
     Password,
     /// MS-NLMP, NTLMv2 only.
     Ntlm,
@@ -105,12 +108,12 @@ pub enum Mechanism {
     External,
     /// RFC 7628.
     OauthBearer,
-    /// RFC 7617 (HTTP only): for one request.
+    /// RFC 7617 (HTTP only). It authenticates a single request.
     Basic,
 }
 
 impl Mechanism {
-    /// Whether it proves nothing but that somebody knows the account's password.
+    /// Returns whether the mechanism proves only knowledge of the account's password.
     pub(crate) const fn is_by_password(self) -> bool {
         match self {
             Self::Plain
@@ -128,25 +131,24 @@ impl Mechanism {
         }
     }
 
-    /// Its name in [`MECHANISMS`]; `password` for [`Mechanism::Password`].
+    /// Returns the name in [`MECHANISMS`], or `password` for [`Mechanism::Password`].
     pub fn name(self) -> &'static str {
         let row = MECHANISMS.iter().find(|spec| spec.mechanism == self);
         row.map_or("password", |spec| spec.name)
     }
 }
 
-/// One row of the table.
+/// One row of [`MECHANISMS`].
 #[derive(Clone, Copy, Debug)]
 pub struct MechanismSpec {
-    /// Which.
     pub mechanism: Mechanism,
-    /// Its registered SASL or HTTP name.
+    /// The registered SASL mechanism name or HTTP scheme name.
     pub name: &'static str,
-    /// Where it is offered.
+    /// The services that offer the mechanism.
     pub services: &'static [Service],
-    /// Only under TLS, because a password crosses the wire.
+    /// Whether the mechanism requires TLS, for example because it transmits a password.
     pub needs_tls: bool,
-    /// Only when a keytab is there.
+    /// Whether the mechanism requires a keytab.
     pub needs_keytab: bool,
 }
 
@@ -224,7 +226,8 @@ pub const MECHANISMS: &[MechanismSpec] = &[
         needs_tls: true,
         needs_keytab: false,
     },
-    // Last: it is off unless a client's network is named in a setting, and everything else is better.
+    // NTLM comes last because it is the weakest. It is disabled unless a setting lists the client's
+    // network.
     MechanismSpec {
         mechanism: Mechanism::Ntlm,
         name: "NTLM",
@@ -234,7 +237,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     },
 ];
 
-/// The table as Markdown, for the docs.
+/// Returns the mechanism table as Markdown for the documentation.
 pub fn mechanisms_markdown() -> String {
     let mut out =
         String::from("| mechanism | offered by | TLS | keytab |\n| --- | --- | --- | --- |\n");
@@ -243,7 +246,7 @@ pub fn mechanisms_markdown() -> String {
         let services: Vec<_> = spec.services.iter().map(|service| service.title()).collect();
         let tls = needed(spec.needs_tls);
         let keytab = match spec.mechanism {
-            // They can carry NTLM instead.
+            // These mechanisms can carry NTLM instead of Kerberos.
             Mechanism::GssSpnego | Mechanism::Negotiate => "needed, but for NTLM",
             _ => needed(spec.needs_keytab),
         };

@@ -1,8 +1,9 @@
-//! This cluster as a member of directories: joining by one form, changing the machine's password, following the cluster's host names,
-//! leaving, and the check-up.
+//! The cluster's membership in external directories: joining, rotating the machine password,
+//! tracking the cluster's host names, leaving and health checks.
 //!
-//! What is known of each machine account is a document ([`Machine`]) beside its source; the keytab is made of it. An
-//! administrator's password is used for one connection, zeroized, and neither stored nor logged.
+//! Each machine account is stored as a document ([`Machine`]) alongside its source, and the keytab
+//! is generated from it. An administrator's password is used for one connection and then zeroized.
+//! It is never stored or logged.
 
 mod checkup;
 mod doctor;
@@ -37,21 +38,22 @@ use crate::{
     prove::keytab::Keytab,
 };
 
-/// Name of the keytab among the directory's secrets, and context of its encryption.
+/// The name of the keytab among the directory's secrets, which is also its encryption context.
 pub(crate) const KEYTAB: &str = "keytab";
 
-/// Services that a machine account has names for: all that clients ask tickets for, and `host`, which controllers expect.
+/// Returns the service classes of a machine account's SPNs: all those for which clients request
+/// tickets, and `host`, which domain controllers expect.
 pub fn services() -> Vec<&'static str> {
     let all = [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
     all.into_iter().flat_map(Service::accepted_names).copied().chain(["host"]).collect()
 }
 
-/// The same, as it is remembered with an account.
+/// Returns [`services`] in the form that is stored with an account.
 fn service_list() -> Vec<String> {
     services().into_iter().map(str::to_owned).collect()
 }
 
-/// The machine accounts of this cluster. Cheap to clone.
+/// Manages the cluster's machine accounts. Cloning is cheap.
 #[derive(Clone)]
 pub struct Membership {
     auth: Authenticator,
@@ -60,22 +62,22 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// What can be done with the directory and the vault of this node.
     pub fn new(auth: Authenticator, directory: Directory) -> Self {
         Self { auth, directory, pauses: Arc::default() }
     }
 
-    /// All machine accounts.
+    /// Returns all machine accounts.
     pub fn members(&self) -> Vec<Member> {
         members(&self.directory)
     }
 
-    /// The machine account of a source.
+    /// Returns the machine account of a source.
     pub fn member(&self, source: SourceId) -> Option<Member> {
         self.members().into_iter().find(|member| member.source == source)
     }
 
-    /// Host names that clients use: those given by an administrator first, then those of the nodes.
+    /// Returns the host names that clients use: first those configured by an administrator, then
+    /// those of the nodes.
     pub fn hosts(&self, names: &[String]) -> Vec<String> {
         let nodes = self.directory.nodes();
         let nodes = nodes.iter().filter(|node| node.is_member()).map(|node| node.host.as_str());
@@ -101,7 +103,7 @@ impl Membership {
         STANDARD.encode(self.auth.seal(PASSWORD_CONTEXT, password.as_bytes()))
     }
 
-    /// The key of a password that is set now.
+    /// Returns the key record for a password that is being set now.
     fn key(&self, kvno: u32, password: &str) -> MachineKey {
         MachineKey {
             kvno,
@@ -116,14 +118,16 @@ impl Membership {
         password(&self.auth.inner.vault, key)
     }
 
-    /// The keytab of this machine and of other realms. Takes some milliseconds for each password.
+    /// Builds a keytab with this machine account's keys and the current keys of other realms. Key
+    /// derivation takes several milliseconds per password.
     async fn keytab_of(&self, machine: &Machine) -> Result<Zeroizing<Vec<u8>>, MembershipError> {
         let present = self.auth.secret(KEYTAB).unwrap_or_default();
         self.keytab_with(vec![machine.clone()], present).await
     }
 
-    /// The keys of these machines, and what `present` has of other realms. A key that cannot be unsealed is an error: without it
-    /// tickets would be refused.
+    /// Builds a keytab with the keys of these machine accounts and the keys that `current` holds
+    /// for other realms. A key that cannot be decrypted is an error, because tickets would be
+    /// rejected without it.
     async fn keytab_with(
         &self,
         machines: Vec<Machine>,
@@ -141,11 +145,12 @@ impl Membership {
         made.await.map_err(|e| MembershipError::NotWritten(e.to_string()))?
     }
 
-    /// Takes a keytab of an administrator into use on all nodes. Keys of the machine accounts stay: those of their realms in the file
-    /// are passed over. Returns the entries of what is in use then.
+    /// Activates an uploaded keytab on all nodes and returns the entries then in use. The machine
+    /// accounts' keys are kept, and the file's keys for their realms are ignored.
     ///
     /// # Errors
-    /// [`MembershipError::BadKeytab`], and what keeps it from being written.
+    /// Returns [`MembershipError::BadKeytab`] for an unusable keytab, or the error that prevented
+    /// the write.
     pub async fn put_keytab(
         &self,
         actor: Actor,
@@ -168,7 +173,8 @@ impl Membership {
             let put = this.auth.put_keytab(actor, &merged).await;
             drop(lease);
             let entries = put.map_err(MembershipError::BadKeytab)?;
-            // keys that do not fit are on the start page before somebody's ticket is refused
+            // The health check reports mismatched keys on the admin console's start page before a
+            // user's ticket is rejected.
             let check = this.clone();
             tokio::spawn(async move { check.doctor().await });
             Ok(entries)
@@ -176,7 +182,7 @@ impl Membership {
         .await
     }
 
-    /// Keeps a machine and its keytab, together with other changes: all or nothing.
+    /// Stores a machine account and its keytab atomically with other changes.
     async fn keep(
         &self,
         actor: Actor,
@@ -207,13 +213,13 @@ impl Membership {
         Ok(())
     }
 
-    /// The password of the account that a source is read with.
+    /// Returns the password of the source's bind account.
     fn reading_password(&self, spec: &SourceSpec) -> Option<Zeroizing<String>> {
         let secret = self.auth.unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)?;
         String::from_utf8(secret).ok().map(Zeroizing::new)
     }
 
-    /// The source as it binds with this password.
+    /// Returns the source, configured to bind as the machine account with this password.
     fn bound(&self, spec: &SourceSpec, machine: &Machine, password: &str) -> SourceSpec {
         SourceSpec {
             bind_name: machine.bind_name(),
@@ -223,7 +229,8 @@ impl Membership {
     }
 }
 
-/// Goes on to the end when who asked hangs up: half of it would leave the directory and this cluster at odds.
+/// Runs `work` in its own task so that it completes even if the caller disconnects. An interrupted
+/// operation would leave the external directory and the cluster inconsistent.
 async fn whole<T: Send + 'static>(
     work: impl Future<Output = Result<T, MembershipError>> + Send + 'static,
 ) -> Result<T, MembershipError> {
@@ -231,7 +238,7 @@ async fn whole<T: Send + 'static>(
     done.unwrap_or_else(|e| Err(MembershipError::NotWritten(e.to_string())))
 }
 
-/// A target with nothing but a name: controllers are found by DNS.
+/// Returns a target for a domain whose controllers are discovered through DNS.
 pub fn target(domain: &str) -> Target {
     Target {
         domain: domain.trim().trim_end_matches('.').to_lowercase(),

@@ -1,4 +1,5 @@
-//! What sign-on needs of the directory; a trait, so that tests can do without a cluster.
+//! The directory operations that authentication needs, as a trait so that tests can run without a
+//! cluster.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use posthouse_directory::{
 };
 use tokio::sync::broadcast;
 
-/// Level of the cluster from which on there are documents.
+/// The cluster level that introduces documents.
 const DOCUMENTS: u32 = 4;
 
 pub(crate) trait People: Send + Sync + 'static {
@@ -20,39 +21,42 @@ pub(crate) trait People: Send + Sync + 'static {
     /// Returns the SID of an account, if a sync has stored one.
     fn sid_of(&self, id: AccountId) -> Option<Sid>;
     fn account(&self, id: AccountId) -> Option<Arc<Account>>;
-    /// The user who is called so in a domain, though the address may be somebody else's.
+    /// Returns the user with this name in a domain, even if the matching mail address belongs to
+    /// another account.
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
-    /// All users, one after the other: of a large directory there are never many copies.
+    /// Iterates over all users without copying a large directory at once.
     fn users(&self) -> Box<dyn Iterator<Item = Account>>;
-    /// One spelling for all that [`People::login`] takes for the same name, for names that nobody has.
+    /// Returns one spelling for all variants of a name that [`DirectoryAccess::login`] treats as
+    /// equal. It is used for unknown names.
     fn canonical(&self, name: &str) -> String;
     fn rights(&self, id: AccountId) -> Rights;
     fn sources(&self) -> Vec<Arc<SourceSpec>>;
     fn integer(&self, key: &str) -> u64;
     fn flag(&self, key: &str) -> bool;
-    /// A setting that is a text.
+    /// Returns a text setting.
     fn text(&self, key: &str) -> String;
     fn secret(&self, name: &str) -> Option<Arc<Vec<u8>>>;
     fn ephemeral(&self, space: &str, key: &[u8]) -> Option<Arc<Vec<u8>>>;
-    /// All of a space that have not expired.
+    /// Returns all unexpired entries of a space.
     fn ephemerals(&self, space: &str) -> Vec<(Vec<u8>, Arc<Vec<u8>>)>;
     fn document(&self, space: Space, key: &[u8]) -> Option<Arc<str>>;
-    /// All documents of a space whose keys begin with `prefix`.
+    /// Returns all documents of a space whose keys begin with `prefix`.
     fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)>;
-    /// A list of networks with what is in its groups instead of their names.
+    /// Replaces each named group in a network list with its networks.
     fn without_names(&self, list: &str) -> String;
-    /// Groups that an account is in, nested ones too.
+    /// Returns the groups of an account, including nested ones.
     fn groups(&self, id: AccountId) -> Vec<AccountId>;
-    /// The same, with those that are disabled.
+    /// Works like [`DirectoryAccess::groups`] but includes disabled groups.
     fn memberships(&self, id: AccountId) -> Vec<AccountId>;
-    /// Who opens a shared mailbox, as its directory says: users and groups.
+    /// Returns the users and groups that are delegates of a shared mailbox in its directory.
     fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
-    /// Whether documents can be put: the nodes have agreed on a level that knows them, or there is only one.
+    /// Returns whether documents can be stored, which requires a sufficient cluster level or a
+    /// single node.
     fn keeps_documents(&self) -> bool;
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
-    /// Whether a change has a chance at the moment.
+    /// Returns whether a write can currently succeed, which requires a quorum.
     fn can_change(&self) -> bool;
-    /// Whether there is no other node.
+    /// Returns whether this is the only node.
     fn is_alone(&self) -> bool;
     fn updates(&self) -> broadcast::Receiver<Update>;
 }

@@ -1,4 +1,4 @@
-//! Work that blocks or burns processor time, bounded in both: so many at once, so many waiting.
+//! A pool for blocking or CPU-intensive work, with bounded concurrency and a bounded queue.
 
 use std::{
     collections::VecDeque,
@@ -10,18 +10,18 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::timeout};
 
-/// Longest wait for a place. A client has given up by then.
+/// The maximum time that a job waits in the queue. A client will have given up by then.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 
-/// There was no place in time, or the work itself broke down.
+/// The queue was full, the job timed out in the queue, or the job panicked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Overloaded;
 
-/// What is to be done; `None` once it was begun or given up.
+/// A queued job. It becomes `None` when it starts or is cancelled.
 type Work = Arc<Mutex<Option<Box<dyn FnOnce() + Send>>>>;
 
-/// A bounded share of the runtime's blocking threads. A thread that is done takes what waits: waking one for each piece would cost as
-/// much as a short piece.
+/// A bounded share of the runtime's blocking threads. A thread that finishes a job takes the next
+/// one from the queue, because waking a thread costs as much as a short job.
 pub(crate) struct Pool {
     concurrent: usize,
     waiting: usize,
@@ -34,11 +34,11 @@ struct Queue {
     threads: usize,
 }
 
-/// Whoever is dropped while waiting wants no work done.
+/// Cancels a queued job on drop.
 struct Given(Work);
 
 impl Given {
-    /// Whether it had not begun.
+    /// Cancels the job and returns whether it had not started yet.
     fn take_back(&self) -> bool {
         self.0.lock().take().is_some()
     }
@@ -51,18 +51,19 @@ impl Drop for Given {
 }
 
 impl Pool {
-    /// So many at once, and so many waiting behind them.
     pub(crate) fn new(concurrent: usize, waiting: usize) -> Self {
         Self { concurrent, waiting, queue: Arc::default() }
     }
 
-    /// One more than there are processors: a thread that waits for memory or disk costs nobody else.
+    /// Creates a pool with one thread more than there are cores, so that a thread that stalls on
+    /// memory or disk does not delay others.
     pub(crate) fn per_core(waiting: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self::new(cores + 1, waiting)
     }
 
-    /// Runs `work` on a blocking thread. It goes on until it ends, even if the caller is dropped.
+    /// Runs `work` on a blocking thread. Once started, it runs to completion even if the caller is
+    /// dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -97,7 +98,7 @@ impl Pool {
             let mut next = Some(work);
             while let Some(work) = next {
                 let begun = work.lock().take();
-                // the caller is told by the end of its channel
+                // After a panic, the caller sees its channel close.
                 let _ = begun.map(|work| catch_unwind(AssertUnwindSafe(work)));
                 let mut queue = queue.lock();
                 next = queue.works.pop_front();

@@ -1,15 +1,15 @@
-//! What proves: one mechanism a module. Each is given what the client sent and what it needs to compare it with; whether somebody who
-//! is proven may come in is decided elsewhere.
+//! Credential verification, with one module per mechanism. Each module compares the client's input
+//! with the stored data. Whether an authenticated user is admitted is decided elsewhere.
 //!
-//! | module | proof |
+//! | Module | Credential |
 //! | --- | --- |
-//! | `password` | passwords: argon2id here, or the directory that the user comes from |
-//! | `app_password` | passwords that were made here for one program |
-//! | `second_factor` | codes of a telephone |
-//! | `kerberos`, `keytab`, `spnego` | tickets |
+//! | `password` | Passwords, verified with Argon2id or by the user's external directory |
+//! | `app_password` | App passwords, each generated for one client |
+//! | `verify_second_factor` | TOTP and recovery codes |
+//! | `kerberos`, `keytab`, `spnego` | Kerberos tickets |
 //! | `ntlm` | NTLMv2 responses |
-//! | `scram` | what SCRAM-SHA-256 compares |
-//! | `certificates` | client certificates |
+//! | `scram` | SCRAM-SHA-256 proofs |
+//! | `certificates` | Client certificates |
 
 pub(crate) mod app_password;
 pub(crate) mod certificates;

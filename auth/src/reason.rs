@@ -1,22 +1,23 @@
-//! Why a sign-on fails, and what the client may know of it.
+//! Authentication errors, and the messages that clients may see.
 
 use serde::Serialize;
 
 use crate::{DirectoryRefusal, NtlmRefusal};
 
-/// Why a sign-on failed: for the log and `auth explain`. The client learns only [`Reason::public`].
+/// The reason why a login failed, for the log and `auth explain`. The client sees only
+/// [`AuthError::client_message`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub enum Reason {
-    /// Unknown user, wrong password: not told apart to the client.
+    /// The password is wrong. The client cannot distinguish this from an unknown user.
     #[error("wrong name or password")]
     WrongPassword,
-    /// No such user here.
+    /// No user has this name.
     #[error("no such user")]
     UnknownUser,
-    /// The ticket is good, but nobody in the directory has this principal.
+    /// The credential is valid, but its principal or name maps to no account.
     #[error("nobody in the directory is {0}")]
     NotMapped(String),
-    /// Disabled here or in the directory.
+    /// The account is disabled, locally or in the external directory.
     #[error("the account is disabled: {0}")]
     Disabled(String),
     /// The account has expired.
@@ -25,16 +26,16 @@ pub enum Reason {
     /// The password has expired or must be changed.
     #[error("the password has expired or must be changed")]
     PasswordExpired,
-    /// Locked out here after failures, or in the directory.
+    /// The account or address is locked out after failures, locally or in the external directory.
     #[error("locked out: {0}")]
     LockedOut(String),
-    /// Mechanism not offered here, or not without TLS.
+    /// The mechanism is not offered on this connection, for example because it requires TLS.
     #[error("{0} is not available here")]
     NotAvailable(String),
-    /// The client's bytes make no sense.
+    /// The client's message is malformed.
     #[error("the client sent a malformed message: {0}")]
     Malformed(String),
-    /// Clock skew, in words with the numbers.
+    /// The clock skew is too great. The field describes it.
     #[error("the clocks differ too much: {0}")]
     ClockSkew(String),
     /// The ticket is for another service.
@@ -46,58 +47,59 @@ pub enum Reason {
     /// The ticket has expired or is not yet valid.
     #[error("the ticket is not valid now: {0}")]
     TicketTime(String),
-    /// Channel bindings do not match: somebody sits in the middle.
+    /// The channel bindings do not match, which indicates a man in the middle.
     #[error("channel bindings do not match")]
     ChannelBinding,
-    /// The authenticator was seen before.
+    /// The Kerberos authenticator has been used before.
     #[error("the authenticator was used before")]
     Replay,
-    /// No controller answered.
+    /// The directory is unavailable, for example because no domain controller responded.
     #[error("the directory is not available: {0}")]
     DirectoryDown(String),
-    /// The session key is of a type that is not taken.
+    /// The session key has a weak encryption type.
     #[error("the ticket's session key is weak: {0}")]
     WeakEncryption(String),
-    /// The client's certificate is not believed, or there is none.
+    /// The client certificate is missing or not trusted.
     #[error("the client's certificate is not accepted: {0}")]
     Certificate(String),
-    /// The token of OAUTHBEARER is refused.
+    /// The OAUTHBEARER token was rejected.
     #[error("the token is not accepted: {0}")]
     Token(String),
-    /// The mechanism needs something of the user that is not kept here.
+    /// The credential that the mechanism needs is not stored for this user.
     #[error("there are no {0} of this user here")]
     NotKept(String),
-    /// The client asked to act as somebody else.
+    /// The client may not act as the requested authorization identity.
     #[error("may not act as {0}")]
     NotAuthorized(String),
-    /// A rule forbids the service to this user from this address; in words.
+    /// A rule denies the service to this user from this address. The field describes the rule.
     #[error("{0}")]
     NotAllowedHere(String),
-    /// The password is right; the code of the second factor is still wanted.
+    /// The password is correct, but the second factor code is missing.
     #[error("the code of the second factor is wanted")]
     SecondFactorWanted,
-    /// The code of the second factor is wrong, or was used before.
+    /// The second factor code is wrong or has already been used.
     #[error("the code of the second factor is wrong")]
     SecondFactorWrong,
-    /// The account has a second factor: outside of the web only application passwords and tickets work.
+    /// The account has a second factor, so only app passwords and Kerberos work outside the web UI.
     #[error("the account has a second factor; an application password is needed here")]
     AppPasswordNeeded,
-    /// The old password is right; the new one is not taken, in words for the user.
+    /// The old password is correct, but the new one was rejected. The field holds the message for
+    /// the user.
     #[error("the new password is not taken: {0}")]
     NewPassword(String),
-    /// The client gave up.
+    /// The client cancelled the exchange.
     #[error("cancelled by the client")]
     Cancelled,
-    /// Too many sign-ons are being checked at this moment.
+    /// Too many logins are being verified.
     #[error("too many sign-ons at once")]
     Busy,
-    /// What only NTLM is refused for.
+    /// An error that is specific to NTLM.
     #[error(transparent)]
     Ntlm(NtlmRefusal),
-    /// What only passwords of a directory are refused for.
+    /// An error that is specific to password verification by an external directory.
     #[error(transparent)]
     Directory(#[from] DirectoryRefusal),
-    /// Anything else that Kerberos says.
+    /// Any other Kerberos error.
     #[error("{0}")]
     Kerberos(String),
     /// The name (first field) belongs to an account here, but the authenticated SID (second field) is not that account's.
@@ -109,7 +111,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// What the client may know.
+    /// Returns the message that may be sent to the client.
     pub fn public(&self) -> &'static str {
         match self {
             Self::DirectoryDown(_)
@@ -120,7 +122,7 @@ impl Reason {
             Self::NotAvailable(_) => "this mechanism is not available, or not without TLS",
             Self::Malformed(_) => "malformed sign-on",
             Self::Cancelled => "cancelled",
-            // Only who knows the password learns it.
+            // Only a client that knows the password gets this far.
             Self::PasswordExpired => {
                 "the password has expired or must be changed: change it on the web pages first"
             }
@@ -128,13 +130,13 @@ impl Reason {
         }
     }
 
-    /// Whether the same attempt may work later (a temporary reply code).
+    /// Returns whether the same attempt may succeed later, so that a temporary reply code applies.
     pub fn is_temporary(&self) -> bool {
         let not_looked_at = matches!(self, Self::Directory(DirectoryRefusal::NotLookedAt(_)));
         not_looked_at || matches!(self, Self::DirectoryDown(_) | Self::Busy)
     }
 
-    /// A short word for metrics; a closed set.
+    /// Returns the label used in metrics. The set of labels is fixed.
     pub fn label(&self) -> &'static str {
         match self {
             Self::WrongPassword => "wrong_password",
@@ -173,16 +175,16 @@ impl Reason {
         }
     }
 
-    /// Whether this was a guess at a password, and counts for the lock-out.
+    /// Returns whether the failure was a guess at a credential and counts towards the lockout.
     pub(crate) fn is_guess(&self) -> bool {
         matches!(self, Self::WrongPassword | Self::UnknownUser | Self::SecondFactorWrong)
     }
 }
 
-/// Longest name that is kept, in characters.
+/// The length at which a logged name is truncated, in characters.
 const MAX_NAME: usize = 256;
 
-/// A name from outside, as it may stand in logs and on pages.
+/// Escapes and truncates an untrusted name for the log and the web UI.
 pub(crate) fn escaped(name: &str) -> String {
     let mut out: String = name.chars().take(MAX_NAME).flat_map(char::escape_debug).collect();
     if name.chars().nth(MAX_NAME).is_some() {

@@ -1,15 +1,15 @@
-//! What is remembered of sign-ons, on this node or by all of them.
+//! Authentication state, which is stored on one node or replicated to all.
 //!
-//! | module | what |
+//! | Module | State |
 //! | --- | --- |
-//! | `failures` | the newest refusals with their causes |
-//! | `last_sign_on` | when users signed on last |
-//! | `sessions` | sessions of the pages |
-//! | `password_record` | since when there is a local password, and those before it |
-//! | `proofs` | names and passwords of the last minute |
-//! | `verifiers` | passwords that count while their directory is away |
-//! | `replays` | tickets that were used |
-//! | `together` | one command for what comes at the same time |
+//! | `failures` | Recent login failures and their causes |
+//! | `last_login` | The last login of each user |
+//! | `sessions` | Web sessions |
+//! | `password_record` | The age and history of local passwords |
+//! | `auth_cache` | HTTP Basic credentials verified in the last minute |
+//! | `verifier_cache` | Password verifiers for use during a directory outage |
+//! | `replay_cache` | Used Kerberos authenticators |
+//! | `write_batcher` | Concurrent writes that are combined into one command |
 
 pub(crate) mod failures;
 pub(crate) mod last_sign_on;

@@ -1,10 +1,11 @@
-//! Which room uses which: never one that stands above it. Read from the sources, without tests and comments.
+//! Checks that no layer of this crate depends on a higher one. The check reads the source files,
+//! ignoring tests and comments.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-/// From the ground up. Each uses only what stands before it, and nobody but the last brings them together.
+/// The layers from lowest to highest. Each may use only those before it.
 const ROOMS: &[&str] = &["prove", "remember", "decide"];
-/// What brings them together.
+/// The modules and types that combine the layers.
 const HALL: &[&str] = &[
     "sasl",
     "inner",
@@ -34,7 +35,7 @@ fn sources(folder: &Path, found: &mut Vec<(String, String)>) {
     }
 }
 
-/// First parts of all paths that begin with `crate::`, also of those in braces.
+/// Returns the first segment of every path that begins with `crate::`, including grouped imports.
 fn used(code: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for rest in code.split("crate::").skip(1) {

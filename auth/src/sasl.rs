@@ -37,23 +37,23 @@ use crate::{
     sasl::password::Claim,
 };
 
-/// Longest message of a client in one step.
+/// The maximum length of one client message.
 const MAX_INPUT: usize = 64 * 1024;
 
-/// What comes next in a SASL exchange.
+/// The next step of a SASL exchange.
 #[derive(Debug)]
 pub enum Step {
-    /// Send this to the client and wait for its answer.
+    /// The server sends this challenge and waits for the client's response.
     Challenge(Vec<u8>),
-    /// Signed on. `last` goes to the client with the success (or as a last challenge where the protocol has no
-    /// success data).
+    /// Authentication succeeded. `last` is sent with the success reply, or as a final challenge if
+    /// the protocol has no success data.
     Done {
-        /// Who.
+        /// The authenticated user.
         identity: Identity,
-        /// Data with success.
+        /// The additional data with success.
         last: Option<Vec<u8>>,
     },
-    /// Refused. Already counted, logged and recorded.
+    /// Authentication failed. The failure has already been counted, logged and recorded.
     Failed(Reason),
 }
 
@@ -71,7 +71,7 @@ enum State {
     Over,
 }
 
-/// One SASL exchange. Dropped: cancelled.
+/// A SASL exchange. Dropping it cancels the exchange.
 pub struct Exchange {
     inner: Arc<Inner>,
     mechanism: Mechanism,
@@ -108,7 +108,8 @@ impl Exchange {
         Self { inner, mechanism, origin, state }
     }
 
-    /// Whether the server speaks first when there is no initial response (LOGIN does, with a prompt; GSSAPI sends an empty challenge).
+    /// Returns the challenge to send if the client gave no initial response. It is a prompt for
+    /// LOGIN and empty for other mechanisms.
     pub fn first_challenge(&mut self) -> Vec<u8> {
         match self.state {
             State::LoginName => b"Username:".to_vec(),
@@ -116,12 +117,14 @@ impl Exchange {
         }
     }
 
-    /// Whether a first message that is missing is one that is empty: so clients of LDAP say EXTERNAL (RFC 4513 §5.2.3.1).
+    /// Returns whether a missing initial response counts as an empty one, which is how LDAP clients
+    /// send EXTERNAL (RFC 4513 §5.2.3.1).
     pub fn takes_nothing_first(&self) -> bool {
         matches!(self.state, State::External)
     }
 
-    /// Takes the client's next message (decoded from base64; bounded by the caller to 64 KiB).
+    /// Processes the client's next message, which the caller has decoded from base64 and limited to
+    /// 64 KiB.
     pub async fn step(&mut self, input: &[u8]) -> Step {
         if input.len() > MAX_INPUT {
             return self.refuse(Reason::Malformed("the message is too long".to_owned()));
@@ -188,7 +191,7 @@ impl Exchange {
         }
     }
 
-    /// Whether it waits for the next message of NTLM, by itself or within SPNEGO.
+    /// Returns whether the exchange expects another NTLM message, raw or within SPNEGO.
     pub fn goes_on_with_ntlm(&self) -> bool {
         match &self.state {
             State::Ntlm(_) => true,
@@ -197,7 +200,8 @@ impl Exchange {
         }
     }
 
-    /// Name and password of a single request; the next one brings them again.
+    /// Verifies the HTTP Basic credentials of one request. The result is cached, because the next
+    /// request repeats them.
     async fn request(&mut self, claimed: (&str, &str)) -> Step {
         if let Some(identity) = self.inner.proven_lately(claimed, &self.origin) {
             return Step::Done { identity, last: None };

@@ -1,4 +1,5 @@
-//! Which new passwords are taken. One rule for set-up, pages, API and command line; settings can ask for more.
+//! The password policy. One baseline applies to setup, the web UI, the API and the CLI, and
+//! settings can tighten it.
 
 use std::collections::HashSet;
 
@@ -6,16 +7,18 @@ use posthouse_directory::key;
 
 use crate::people::People;
 
-/// Shortest password in characters.
+/// The minimum length of a password, in characters.
 pub const PASSWORD_MIN: usize = 10;
 
-/// Longest password in bytes: argon2 takes more, but nobody types more.
+/// The maximum length of a password, in bytes. Argon2 accepts more, but no typed password is
+/// longer.
 const MAX_BYTES: usize = 1024;
 
-/// Fewest different characters, without case.
+/// The minimum number of distinct characters, ignoring case.
 const MIN_DIFFERENT: usize = 5;
 
-/// Why a new password is not good enough, in words; `None` if it is. `names` are those of its owner: it must not contain them.
+/// Returns why a new password fails the baseline policy, or `None` if it passes. The password must
+/// not contain any of its owner's `names`.
 pub fn password_problem(password: &str, names: &[&str]) -> Option<&'static str> {
     let folded = password.to_lowercase();
     let different: HashSet<char> = folded.chars().collect();
@@ -34,16 +37,17 @@ pub fn password_problem(password: &str, names: &[&str]) -> Option<&'static str> 
     }
 }
 
-/// What settings ask of the passwords of local users, beyond [`password_problem`].
+/// The configured policy for local users' passwords, in addition to [`password_problem`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PasswordRules {
-    /// Fewest characters.
+    /// The minimum length in characters.
     pub min_length: u64,
-    /// Fewest kinds of characters: small letters, capitals, digits, others.
+    /// The minimum number of character classes among lower case, upper case, digits and other
+    /// characters.
     pub classes: u64,
-    /// Last passwords that are not taken again, the present one included.
+    /// The number of recent passwords that may not be reused, including the current one.
     pub history: u64,
-    /// Days after which it must be changed; 0 is never.
+    /// The maximum age in days. Zero disables expiry.
     pub max_age_days: u64,
 }
 
@@ -57,7 +61,8 @@ impl PasswordRules {
         }
     }
 
-    /// Why a new password is not taken, in words; `None` if it is. Former passwords are not looked at.
+    /// Returns why a new password violates the policy, or `None` if it complies. The password
+    /// history is not checked.
     pub fn problem(&self, password: &str, names: &[&str]) -> Option<String> {
         if (password.chars().count() as u64) < self.min_length {
             return Some(format!("the password needs at least {} characters", self.min_length));
@@ -69,7 +74,7 @@ impl PasswordRules {
             .then(|| format!("the password needs {} of these: {KINDS}", self.classes))
     }
 
-    /// What a user who chooses a password has to know, a phrase each.
+    /// Returns the requirements as phrases for a user who is choosing a password.
     pub fn phrases(&self) -> Vec<String> {
         let mut phrases =
             vec![format!("at least {} characters", self.min_length), "not your name".to_owned()];
@@ -87,7 +92,8 @@ impl PasswordRules {
 
 const KINDS: &str = "small letters, capitals, digits, other characters";
 
-/// How many kinds of characters there are. Letters of scripts without capitals are others.
+/// Counts the character classes in a password. Letters of caseless scripts count as other
+/// characters.
 fn kinds(password: &str) -> u64 {
     let kind = |c: char| match c {
         c if c.is_lowercase() => 0,

@@ -1,7 +1,7 @@
-//! Our certificates and TLS settings, shared by all listeners.
+//! The server certificates and TLS settings that all listeners share.
 //!
-//! One place for protocol versions and certificates; these can be replaced while connections go on (new handshakes see the
-//! new ones).
+//! Protocol versions and certificates are configured only here. Certificates can be replaced at run
+//! time, which affects new handshakes but not open connections.
 
 mod accept;
 mod client_auth;
@@ -28,39 +28,40 @@ use misfits::Misfits;
 use question::Questions;
 use shown::{Certificates, Chooser};
 
-/// Why a certificate and key cannot be used.
+/// The reason why a certificate and key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// The PEM text holds no certificate or no key.
     #[error("{0} is not PEM of the expected kind: {1}")]
     Pem(&'static str, String),
-    /// Certificate and key do not belong together, or the key type is not supported.
+    /// The certificate and key do not match, or the key type is not supported.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(String),
 }
 
-/// TLS for all listeners. Cheap to clone.
+/// The TLS configuration for all listeners. Cloning is cheap.
 #[derive(Clone)]
 pub struct ServerTls(Arc<Shared>);
 
 struct Shared {
     certificates: RwLock<Arc<Certificates>>,
-    /// What an authority asks the names of the nodes at present.
+    /// The pending ACME challenges for the nodes' names.
     questions: RwLock<Arc<Questions>>,
-    /// Asks nobody for a certificate.
+    /// The configuration that never requests a client certificate.
     plain: ServerConfig,
-    /// For protocols with EXTERNAL.
+    /// The configuration for protocols that support SASL EXTERNAL.
     asking: RwLock<(ClientAuth, Arc<ServerConfig>)>,
     misfits: Misfits,
 }
 
 impl ServerTls {
-    /// From a certificate chain and a private key in PEM.
+    /// Creates the configuration from a certificate chain and a private key in PEM.
     pub fn new(chain_pem: &[u8], key_pem: &[u8]) -> Result<Self, TlsError> {
         Self::with((chain_pem, key_pem), &[])
     }
 
-    /// With further certificates, for clients that cannot use the first one. The first that a client can use is shown to it.
+    /// Creates the configuration with additional certificates for clients that cannot use the
+    /// first. Each client receives the first certificate that it supports.
     pub fn with(first: PemPair<'_>, others: &[PemPair<'_>]) -> Result<Self, TlsError> {
         let certificates = Arc::new(Certificates::load(first, others)?);
         let plain = build(&certificates, &ClientAuth::Off)?;
@@ -74,7 +75,7 @@ impl ServerTls {
         })))
     }
 
-    /// The rustls configuration as of now, for those who do the handshake themselves.
+    /// Returns the current rustls configuration, for callers that perform the handshake themselves.
     pub fn config(&self) -> Arc<ServerConfig> {
         let mut config = ServerConfig::clone(&self.0.asking.read().1);
         let certificates = self.0.certificates.read().clone();
@@ -82,7 +83,8 @@ impl ServerTls {
         Arc::new(config)
     }
 
-    /// Asks clients of new connections for a certificate, or no more. Browsers are never asked: they would ask the user.
+    /// Sets whether new connections request a client certificate. Browsers never get the request,
+    /// because they would prompt the user.
     pub(crate) fn ask_clients(&self, auth: &ClientAuth) {
         if self.0.asking.read().0 == *auth {
             return;
@@ -95,51 +97,56 @@ impl ServerTls {
         }
     }
 
-    /// tls-server-end-point channel binding data (RFC 5929 §4.1): the hash of our first certificate, without
-    /// the `tls-server-end-point:` prefix.
+    /// Returns the tls-server-end-point channel binding data (RFC 5929 §4.1): the hash of the first
+    /// certificate, without the `tls-server-end-point:` prefix.
     pub fn end_point(&self) -> Vec<u8> {
         self.0.certificates.read().end_point()
     }
 
-    /// What our first certificate says of itself.
+    /// Returns the details of the first certificate.
     pub fn presented(&self) -> Option<Presented> {
         self.0.certificates.read().presented()
     }
 
-    /// Kinds of keys that clients can choose from, the most wanted first: `ECDSA`, `RSA`, `Ed25519`.
+    /// Returns the available key types (`ECDSA`, `RSA` or `Ed25519`) in order of preference.
     pub fn kinds(&self) -> Vec<&'static str> {
         self.0.certificates.read().kinds()
     }
 
-    /// The certificates with their keys, the most wanted first, for what is signed in the name of this server.
+    /// Returns the certificates and their keys in order of preference, for creating signatures as
+    /// this server.
     pub fn keys(&self) -> Vec<Arc<CertifiedKey>> {
         self.0.certificates.read().keys()
     }
 
-    /// Clients that could not connect in the last days, the newest first.
+    /// Returns the failed handshakes of the last week, newest first.
     pub fn misfits(&self) -> Vec<Misfit> {
         self.0.misfits.all()
     }
 
-    /// Whether a handshake with this address failed in the last hours because there is no version of TLS, or no way to encrypt, in
-    /// common: a mail server that is offered TLS again would try it again, and its mail would never arrive.
+    /// Returns whether a handshake with this address failed in the last few hours for lack of a
+    /// common TLS version or cipher suite. If such a mail server were offered STARTTLS again, it
+    /// would fail again and never deliver its mail.
     pub fn has_failed_with(&self, address: IpAddr) -> bool {
         self.0.misfits.is_spared(address.to_canonical())
     }
 
-    /// Takes another certificate into use for new connections. On error the present ones stay.
+    /// Replaces the certificate for new connections. On error, the current certificates stay in
+    /// use.
     pub fn replace(&self, chain_pem: &[u8], key_pem: &[u8]) -> Result<(), TlsError> {
         self.replace_with((chain_pem, key_pem), &[])
     }
 
-    /// The same with further certificates, see [`ServerTls::with`].
+    /// Works like [`ServerTls::replace`] with additional certificates; see
+    /// [`ServerTls::with_certificates`].
     pub fn replace_with(&self, first: PemPair<'_>, others: &[PemPair<'_>]) -> Result<(), TlsError> {
         *self.0.certificates.write() = Arc::new(Certificates::load(first, others)?);
         Ok(())
     }
 
-    /// Answers what a certificate authority asks the pages' port about names (RFC 8737), by certificates in DER with their keys
-    /// (PKCS #8). Replaces what was answered before; none: nothing is asked any more.
+    /// Sets the tls-alpn-01 challenges (RFC 8737) that are served on the HTTPS port, replacing any
+    /// previous ones. Each consists of a name, a DER certificate and its PKCS #8 key. An empty list
+    /// clears them.
     pub fn answer_authority(
         &self,
         answers: Vec<(String, Vec<u8>, Vec<u8>)>,
@@ -161,6 +168,6 @@ fn build(certificates: &Arc<Certificates>, auth: &ClientAuth) -> Result<ServerCo
             builder.with_client_cert_verifier(Arc::new(asking))
         }
     };
-    // each connection gets a chooser of its own
+    // Each connection replaces this resolver with its own.
     Ok(builder.with_cert_resolver(Arc::new(Chooser::new(certificates.clone(), None))))
 }

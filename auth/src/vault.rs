@@ -1,4 +1,5 @@
-//! Secrets of the replicated directory, encrypted with a key that stays in the node's folder.
+//! Encrypts the secrets of the replicated directory with a key that is stored in the node's data
+//! directory.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -13,19 +14,22 @@ use zeroize::Zeroizing;
 
 const KEY_FILE: &str = "vault.key";
 const KEY_LEN: usize = 32;
-/// First byte of what [`Vault::seal`] makes: names algorithm and layout, so that both can change.
+/// The first byte of the output of [`Vault::seal`]. It identifies the algorithm and layout so that
+/// both can change.
 const AES_256_GCM_V1: u8 = 1;
 
-/// Encrypts with AES-256-GCM, random nonces and the context as associated data.
+/// Encrypts secrets with AES-256-GCM, using random nonces and the context as associated data.
 pub(crate) struct Vault {
     key: LessSafeKey,
-    /// The same key, for nodes that join.
+    /// The raw key bytes, which joining nodes need.
     plain: Zeroizing<Vec<u8>>,
 }
 
-/// Gives a node that joins the vault key of its cluster, before [`crate::Authenticator::open`] makes one of its own in `folder`.
-/// A crash leaves the old key, a whole new one, or none. A different key that is there already is kept beside the new
-/// one: what was sealed with it can be read by nobody else.
+/// Installs the cluster's vault key on a joining node, before [`crate::Authenticator::open`] would
+/// generate one in `folder`.
+///
+/// A crash leaves the old key, the complete new key, or no key. A different existing key is kept as
+/// a backup file, because nothing else can decrypt its secrets.
 pub fn seed_vault(folder: &Path, key: &[u8]) -> Result<(), String> {
     if key.len() != KEY_LEN {
         return Err(format!("the vault key has {} bytes instead of {KEY_LEN}", key.len()));
@@ -52,8 +56,9 @@ pub fn seed_vault(folder: &Path, key: &[u8]) -> Result<(), String> {
 }
 
 impl Vault {
-    /// Reads the key in `folder`, or makes one. A damaged key or one that others can read is an error: a new key would
-    /// make every stored secret unreadable.
+    /// Reads the key in `folder`, or generates one if there is none. A corrupt key, or one that
+    /// other users can access, is an error. It is not replaced, because a new key would make every
+    /// stored secret unreadable.
     pub(crate) fn open(folder: &Path) -> Result<Self, String> {
         fs::create_dir_all(folder).map_err(|e| format!("{}: {e}", folder.display()))?;
         let path = folder.join(KEY_FILE);
@@ -70,7 +75,7 @@ impl Vault {
         Ok(Self { key: LessSafeKey::new(unbound), plain: key })
     }
 
-    /// The key itself.
+    /// Returns the raw key.
     pub(crate) fn key(&self) -> Zeroizing<Vec<u8>> {
         self.plain.clone()
     }
@@ -84,7 +89,7 @@ impl Vault {
         let sealed =
             self.key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut text);
         if sealed.is_err() {
-            // Only beyond 64 GiB. Nothing readable may come out of here.
+            // Encryption fails only above 64 GiB. The plaintext must never be returned.
             return Vec::new();
         }
         let mut out = Vec::with_capacity(1 + NONCE_LEN + text.len());
@@ -94,7 +99,7 @@ impl Vault {
         out
     }
 
-    /// Decrypts what `seal` made for the same context.
+    /// Decrypts the output of `seal` for the same context.
     pub(crate) fn unseal(&self, context: &str, ciphertext: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (version, rest) = ciphertext.split_first()?;
         let (nonce, text) = rest.split_at_checked(NONCE_LEN)?;
@@ -131,7 +136,8 @@ fn make_key(folder: &Path, path: &Path) -> std::io::Result<Zeroizing<Vec<u8>>> {
     Ok(key)
 }
 
-/// Makes the key durable under a temporary name first, so that a crash leaves a whole key or none.
+/// Writes and syncs the key under a temporary name before renaming it, so that a crash leaves a
+/// complete key or none.
 fn write_key(folder: &Path, path: &Path, key: &[u8]) -> std::io::Result<()> {
     let temporary = folder.join("vault.key.new");
     match fs::remove_file(&temporary) {
@@ -178,7 +184,7 @@ mod tests {
         let [first, second] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let cluster = Vault::open(first.path()).unwrap();
         let sealed = cluster.seal("c", b"s");
-        // it has run before, alone
+        // The second node has previously run on its own.
         let own = Vault::open(second.path()).unwrap().seal("c", b"own");
         for _ in 0..2 {
             seed_vault(second.path(), &cluster.key()).unwrap();

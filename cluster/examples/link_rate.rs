@@ -1,5 +1,6 @@
-//! Measures the links over loopback: round trip of small questions, questions per second with many at a time, and
-//! bytes per second of large ones. `cargo run --release --example link_rate`
+//! Benchmarks node links over loopback: the round-trip time of small requests, the rate of
+//! concurrent requests, and the throughput of large ones. Run it with
+//! `cargo run --release --example link_rate`.
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot begin should say so and end")]
 
 use std::{
@@ -18,7 +19,7 @@ use posthouse_cluster::{
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Answers with the first bytes of the question.
+/// Responds with the first bytes of the request.
 struct Short;
 
 impl Handler for Short {
@@ -102,7 +103,7 @@ async fn main() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     tokio::time::sleep(Duration::from_millis(200)).await;
-    // on a task of the runtime, as the program's questions are
+    // The benchmark runs on a runtime task, as the server's requests do.
     let task = tokio::spawn(async move {
         round_trips(&first, 64, 2_000).await;
         for size in [64, 1024, 16 << 10] {

@@ -1,8 +1,8 @@
-//! The cluster's own certificate authority, and the key and certificate of a node.
+//! The cluster's certificate authority (CA), and node keys and certificates.
 //!
-//! A node is believed for two things together: a certificate of the authority that names its number
-//! (as the URI `urn:posthouse:node:7`), and a public key whose hash the directory has for that number.
-//! Certificates are Ed25519, X.509 v3 (RFC 5280, RFC 8410).
+//! A node is authenticated by two things together: a certificate from the CA that names its id (as
+//! the URI `urn:posthouse:node:7`), and a public key whose hash the directory has pinned for that
+//! id. Certificates are Ed25519, X.509 v3 (RFC 5280, RFC 8410).
 
 mod certificate;
 mod identity;
@@ -20,23 +20,23 @@ pub(crate) use identity::{Identified, Problem, identify};
 pub use key::NodeKey;
 pub(crate) use key::verify;
 
-/// How long a certificate of a node is good.
+/// The validity period of a node certificate.
 pub const VALIDITY: Duration = Duration::from_secs(30 * 24 * 3600);
-/// How long an authority is good.
+/// The validity period of a CA certificate.
 const AUTHORITY_VALIDITY: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
-/// How far certificates are backdated, so that a clock that is wrong by a day breaks nothing.
+/// How far certificates are backdated, to tolerate a clock that is wrong by a day.
 pub const CLOCK_SLACK: Duration = Duration::from_secs(2 * 24 * 3600);
 
-/// Why an authority or a key cannot be read or made.
+/// An error from reading or generating a CA, key or certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
-    /// The bytes are not what [`Authority::to_bytes`] or [`NodeKey::to_bytes`] gave.
+    /// The bytes were not produced by [`CertificateAuthority::to_bytes`] or [`NodeKey::to_bytes`].
     #[error("these bytes hold no key or authority of this program: {0}")]
     Unreadable(&'static str),
-    /// The public key is not one that a certificate can be made for.
+    /// The public key has an unsupported format or algorithm.
     #[error("the public key is not an Ed25519 key")]
     PublicKey,
-    /// Making a key or certificate failed.
+    /// Generating a key or certificate failed.
     #[error("a certificate could not be made: {0}")]
     Failed(String),
 }
@@ -47,7 +47,7 @@ impl From<rcgen::Error> for AuthorityError {
     }
 }
 
-/// Certificate and private key of the cluster's authority. Whoever has it can make nodes.
+/// The certificate and private key of the cluster CA. Its holder can issue node certificates.
 pub struct Authority {
     key: Zeroizing<Vec<u8>>,
     certificate: Vec<u8>,
@@ -59,18 +59,19 @@ impl std::fmt::Debug for Authority {
     }
 }
 
-/// First bytes of a stored authority: what it is, and the version of its form.
+/// The prefix of a serialised CA, which identifies the format and its version.
 const MAGIC: &[u8] = b"posthouse-authority\x01";
 
 impl Authority {
-    /// Makes a new authority.
+    /// Generates a new CA.
     pub fn generate(cluster: &str, now: Timestamp) -> Result<Self, AuthorityError> {
         let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519)?;
         let certificate = certificate::authority(cluster, &key, now, AUTHORITY_VALIDITY)?;
         Ok(Self { key: Zeroizing::new(key.serialize_der()), certificate })
     }
 
-    /// Certificate and private key, to be sealed before they are stored anywhere.
+    /// Serialises the certificate and private key. The result must be encrypted before it is
+    /// stored.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         let length = (self.key.len() as u32).to_be_bytes();
         let mut bytes = Zeroizing::new(Vec::with_capacity(
@@ -82,7 +83,7 @@ impl Authority {
         bytes
     }
 
-    /// Reads what [`Self::to_bytes`] gave.
+    /// Parses the output of [`Self::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, AuthorityError> {
         let unreadable = AuthorityError::Unreadable;
         let rest = bytes.strip_prefix(MAGIC).ok_or(unreadable("not an authority"))?;
@@ -95,7 +96,7 @@ impl Authority {
         Ok(authority)
     }
 
-    /// Whether key and certificate belong together.
+    /// Checks that the private key matches the certificate.
     fn check(&self) -> Result<(), AuthorityError> {
         use rcgen::PublicKeyData;
         let key = key::pair(&self.key)?.subject_public_key_info();
@@ -105,18 +106,18 @@ impl Authority {
         }
     }
 
-    /// SHA-256 of the certificate: what a joining node knows the cluster by.
+    /// Returns the SHA-256 of the certificate, by which a joining node identifies the cluster.
     pub fn fingerprint(&self) -> [u8; 32] {
         sha256(&self.certificate)
     }
 
-    /// The certificate (DER), for everybody.
+    /// Returns the public CA certificate (DER).
     pub fn certificate_der(&self) -> &[u8] {
         &self.certificate
     }
 
-    /// A certificate (DER) for node `node` with this public key (SubjectPublicKeyInfo, DER), good
-    /// from [`CLOCK_SLACK`] before `now` until `validity` after it.
+    /// Issues a certificate (DER) for `node` and its public key (SubjectPublicKeyInfo, DER), valid
+    /// from [`CLOCK_SKEW_ALLOWANCE`] before `now` until `validity` after `now`.
     pub fn certify(
         &self,
         public_key: &[u8],
@@ -135,12 +136,12 @@ impl Authority {
     }
 }
 
-/// SHA-256 of a certificate (DER) of an authority: its fingerprint.
+/// Returns the SHA-256 fingerprint of a CA certificate (DER).
 pub fn fingerprint(certificate: &[u8]) -> [u8; 32] {
     sha256(certificate)
 }
 
-/// SHA-256 of a public key (SubjectPublicKeyInfo, DER): what the directory pins.
+/// Returns the SHA-256 of a public key (SubjectPublicKeyInfo, DER). The directory pins this hash.
 pub fn public_key_hash(public_key: &[u8]) -> [u8; 32] {
     sha256(public_key)
 }

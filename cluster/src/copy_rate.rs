@@ -1,4 +1,4 @@
-//! How fast replicas are filled.
+//! Rate limiting for the data that is copied to replicas.
 
 use std::{
     sync::{
@@ -12,18 +12,17 @@ use parking_lot::Mutex;
 
 use crate::env::Clock;
 
-/// Bytes per second unless set otherwise.
 const USUAL: u64 = 64 << 20;
-/// Longest sleep before it is looked whether the rate was changed.
+/// The longest sleep before a waiter checks whether the rate has changed.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Keeps all copies that a node makes for replicas to so many bytes per second together: where they are sent or
-/// fetched, whichever node began it. Cheap to clone.
+/// Limits the combined bandwidth of a node's replica copies, both sent and fetched, regardless of
+/// which node started them. Cheap to clone.
 #[derive(Clone)]
 pub struct CopyRate {
     clock: Arc<dyn Clock>,
     rate: Arc<AtomicU64>,
-    /// When the next bytes may go.
+    /// The monotonic time at which the next bytes may be transferred.
     next: Arc<Mutex<Duration>>,
 }
 
@@ -32,14 +31,14 @@ impl CopyRate {
         Self { clock, rate: Arc::new(AtomicU64::new(USUAL)), next: Arc::default() }
     }
 
-    /// Bytes per second from now on.
+    /// Sets the rate in bytes per second.
     pub(crate) fn set(&self, rate: u64) {
         if self.rate.swap(rate.max(1), Ordering::Relaxed) != rate.max(1) {
             *self.next.lock() = Duration::ZERO;
         }
     }
 
-    /// Returns when so many bytes more are in order.
+    /// Waits until the limit permits transferring `bytes` more bytes.
     pub async fn spend(&self, bytes: u64) {
         let rate = self.rate.load(Ordering::Relaxed);
         let takes = Duration::from_secs_f64(bytes as f64 / rate as f64);

@@ -1,30 +1,30 @@
-//! Named points at which a test can end the process. Nothing but a comparison in debug builds,
-//! nothing at all in release builds.
+//! Named fail points at which a test can abort the process. A fail point costs one comparison in
+//! debug builds and nothing in release builds.
 
-/// Environment variable that names the point, and after `:` at which visit (from 1) it strikes:
-/// `staged:3`.
+/// The environment variable that names the fail point and, after `:`, the visit (counted from 1) at
+/// which it triggers: `staged:3`.
 pub const VARIABLE: &str = "POSTHOUSE_FAIL_POINT";
 
 /// Before a batch of log records is written.
 pub const LOG_BEFORE_WRITE: &str = "log-before-write";
-/// After it was written, before it is synced.
+/// After a batch is written and before it is synced.
 pub const LOG_AFTER_WRITE: &str = "log-after-write";
-/// After it was synced, before anybody knows.
+/// After a batch is synced and before its callbacks run.
 pub const LOG_AFTER_SYNC: &str = "log-after-sync";
-/// Before a batch of agreed commands is applied.
+/// Before a batch of committed commands is applied.
 pub const BEFORE_APPLY: &str = "before-apply";
-/// After it was applied, before anybody knows.
+/// After a batch is applied and before the result is published.
 pub const AFTER_APPLY: &str = "after-apply";
-/// Before the answer of a command goes back to its proposer.
+/// Before a command's response is returned to its proposer.
 pub const BEFORE_ANSWER: &str = "before-answer";
 /// Before a state machine is made durable.
 pub const CHECKPOINT_BEFORE: &str = "checkpoint-before";
-/// After that, before the log behind it is purged.
+/// After a state machine is made durable and before the log is purged.
 pub const CHECKPOINT_AFTER: &str = "checkpoint-after";
 /// After a purge is on disk.
 pub const PURGE_AFTER: &str = "purge-after";
 
-/// All points of this crate. Crates above have tables of their own.
+/// All fail points of this crate. Dependent crates have their own lists.
 pub const POINTS: &[&str] = &[
     LOG_BEFORE_WRITE,
     LOG_AFTER_WRITE,
@@ -37,7 +37,8 @@ pub const POINTS: &[&str] = &[
     PURGE_AFTER,
 ];
 
-/// Ends the process at once, as kill -9 would, when the fail point `name` is set and due.
+/// Aborts the process, as `kill -9` would, if the fail point `name` is set and this visit triggers
+/// it.
 #[inline]
 pub fn hit(name: &str) {
     #[cfg(debug_assertions)]

@@ -1,8 +1,9 @@
-//! Entries of the fuzzer: any bytes as what is read back from disk or comes from the network. Panics where a promise does not hold.
+//! Fuzzer entry points, which treat arbitrary bytes as disk or network input and panic if an
+//! invariant is violated.
 
-/// Takes any bytes as the only segment of a log, raw or, after an odd first byte, as the recipe of sound records with
-/// anything behind them. What recovery accepts must be the same when it is recovered again, and whatever a record
-/// holds is decoded, and encoded to what decodes to the same.
+/// Fuzzes the recovery of a log with one segment. The input is the raw segment or, after an odd
+/// first byte, a recipe for valid records followed by arbitrary bytes. Recovery must be idempotent,
+/// and every record payload that decodes must round-trip.
 pub fn segment(data: &[u8]) {
     let Some((mode, rest)) = data.split_first() else { return };
     for payload in crate::log::fuzz::segment(rest, mode % 2 == 1) {
@@ -10,22 +11,22 @@ pub fn segment(data: &[u8]) {
     }
 }
 
-/// Takes any bytes as frames of a link: the first byte says in pieces of which size they arrive.
+/// Fuzzes link frames. The first byte is the size of the chunks in which they arrive.
 pub fn link_frames(data: &[u8]) {
     crate::link::fuzz::frames(data);
 }
 
-/// Takes any bytes as the first message of a link.
+/// Fuzzes the first message of a link.
 pub fn link_hello(data: &[u8]) {
     crate::link::fuzz::hello(data);
 }
 
-/// Takes any bytes as a message of a new node, and as an answer to one.
+/// Fuzzes join requests and responses.
 pub fn join_message(data: &[u8]) {
     crate::join::fuzz::message(data);
 }
 
-/// Takes any text as the code of an invite.
+/// Fuzzes the parser of invite codes.
 pub fn invite_code(data: &[u8]) {
     crate::join::fuzz::code(data);
 }

@@ -1,4 +1,4 @@
-//! A Raft group as its users see it.
+//! The public interface of a Raft group.
 
 use std::{
     future::Future,
@@ -57,27 +57,27 @@ pub(crate) use status::follow;
 pub use status::{GroupState, GroupStatus, LogEnd, MemberStatus, Members};
 pub(crate) use succeed::watch as watch_leaders;
 
-/// What to start.
+/// The parameters for starting a group.
 #[derive(Clone, Debug)]
 pub struct GroupSpec {
-    /// Its number.
     pub id: GroupId,
-    /// Its name, for logs and metrics.
+    /// The group's name in logs and metrics.
     pub name: String,
-    /// If the group is new: make this node its only member. Otherwise a new group waits to be joined.
+    /// Whether a new group starts with this node as its only member. Otherwise a new group waits
+    /// until a leader adds it.
     pub bootstrap: bool,
 }
 
-/// Why a proposal has no answer.
+/// An error from a proposal or a read barrier.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Another node leads, or nobody does. The command was not accepted here; try there.
+    /// This node is not the leader. The command was not accepted; retry on the leader.
     #[error("this node does not lead the group")]
     NotLeader {
-        /// The leader, where known.
+        /// The leader, if known.
         leader: Option<crate::NodeId>,
     },
-    /// No majority answered in time. The command may or may not take effect: retry with the same
+    /// No quorum responded in time. The command may still take effect, so retry with the same
     /// request id.
     #[error("the group has no majority at the moment")]
     Unavailable,
@@ -95,14 +95,14 @@ pub enum ProposeError {
     DiskFull,
 }
 
-/// The reason that errors without a variant for a full disk give for [`ProposeError::DiskFull`].
+/// The reason given for [`ProposeError::DiskFull`] by errors that have no variant for a full disk.
 const DISK_FULL: &str = "the disk is full";
-/// How long a proposal or a barrier waits for a majority.
+/// How long a proposal or a read barrier waits for a quorum.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Proposals of one group that wait for their answer at most; more wait before they are proposed.
+/// The maximum number of outstanding proposals per group. Further proposals wait for a permit.
 pub(crate) const MAX_WAITING: u32 = 4096;
 
-/// Handle of one Raft group. Cheap to clone.
+/// A handle to one Raft group. Cheap to clone.
 #[derive(Clone)]
 pub struct Group {
     pub(crate) inner: Arc<Inner>,
@@ -115,9 +115,9 @@ pub(crate) struct Inner {
     pub history: History,
     pub env: Environment,
     pub network: Arc<dyn Network>,
-    /// Started anew when the timings change.
+    /// The Raft instance, which is restarted when the timings change.
     pub raft: RwLock<Raft>,
-    /// When that was, by the monotonic clock.
+    /// The monotonic time at which the Raft instance started.
     pub started: RwLock<Duration>,
     pub timing: RwLock<Timing>,
     pub log: RaftLog,
@@ -125,17 +125,18 @@ pub(crate) struct Inner {
     pub raft_machine: Mutex<RaftMachine>,
     pub applied: watch::Receiver<Position>,
     pub engine: Arc<dyn LogEngine>,
-    /// Bytes of all groups that are proposed and not yet answered.
+    /// Limits the bytes of outstanding proposals across all groups.
     pub in_flight: Arc<Semaphore>,
-    /// Proposals of this group that wait for their answer; closed when the node stops.
+    /// Limits this group's outstanding proposals. The semaphore is closed when the group stops.
     pub waiting: Semaphore,
-    /// When a leader was heard last, in milliseconds of the monotonic clock; 0 for never.
+    /// The monotonic time of the last message from a leader, in milliseconds, or 0 if there was
+    /// none.
     pub heard: AtomicU64,
-    /// Term in which this node began to hand the leadership over: its lease is void.
+    /// The term in which this node began a leadership transfer. Its lease is invalid in that term.
     pub yielded: AtomicU64,
-    /// Whether somebody waits to take over from a leader whose process has ended.
+    /// Whether a task is waiting to take over from a leader whose process has exited.
     pub succeeding: AtomicBool,
-    /// Whether the group ends on this node: it takes no leadership any more.
+    /// Whether the group is stopping on this node, and therefore refuses leadership transfers.
     pub leaving: AtomicBool,
     pub state: watch::Sender<GroupState>,
     pub copies: Copies,
@@ -153,17 +154,17 @@ impl Inner {
 }
 
 impl Group {
-    /// Largest command in bytes. Bodies above 16 KiB travel beside the log.
+    /// The maximum size of a command in bytes. Bodies above 16 KiB are replicated outside the log.
     pub const MAX_COMMAND: usize = 8 << 20;
 
-    /// Proposes a command and returns the state machine's answer once a majority has it on disk and
-    /// it is applied here. Only where this node leads. Dropping the future does not take the command
-    /// back.
+    /// Proposes a command and returns the state machine's response once the command is durable on a
+    /// quorum and applied locally. Succeeds only on the leader. Dropping the future does not cancel
+    /// the command.
     pub fn propose(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
         Box::pin(async move { self.propose_at(command).await.map(|(_, answer)| answer) })
     }
 
-    /// As [`Self::propose`], with the index of the entry.
+    /// Like [`Self::propose`], but also returns the index of the entry.
     pub(crate) async fn propose_at(&self, command: Bytes) -> Result<(u64, Bytes), ProposeError> {
         let inner = &self.inner;
         let limit = inner.engine.in_flight_limit();
@@ -185,16 +186,17 @@ impl Group {
         Ok((answer.log_id.index, answer.data))
     }
 
-    /// As [`Self::propose`] where this node leads, and otherwise by the leader: follows hints, waits for an
-    /// election, and returns once the entry is applied here too. Tries for about ten seconds.
+    /// Like [`Self::propose`], but forwards the command if another node is the leader. Follows
+    /// leader hints, waits for an election, and returns once the entry is also applied locally.
+    /// Retries for about ten seconds.
     ///
-    /// The command may be proposed more than once, so it must carry an id that makes repeating it harmless.
+    /// The command may be proposed more than once, so it must carry an id that makes it idempotent.
     pub fn submit(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
         Box::pin(remote::submit(self, command))
     }
 
-    /// Returns when everything that was acknowledged anywhere before the call is applied here. On a
-    /// leader with a valid lease that costs nothing; elsewhere it asks the leader.
+    /// Waits until every command acknowledged on any node before the call is applied locally. A
+    /// leader with a valid lease sends no request; other members query the leader.
     pub fn read_barrier(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(async move {
             if let Some(index) = self.leased() {
@@ -208,24 +210,27 @@ impl Group {
         })
     }
 
-    /// Whether this node leads, its lease is valid, and everything that was acknowledged is applied
-    /// here: what is read now is not stale. Cheap, for every read.
+    /// Returns whether this node is the leader, holds a valid lease and has applied every
+    /// acknowledged command, so that a local read is not stale. The check is cheap enough for every
+    /// read.
     ///
-    /// Sound as long as the clocks of no two members run apart by more than a tenth: the lease counts
-    /// from the sending of a heartbeat that a majority answered, and a member that answered votes for
-    /// nobody else before a longer time has passed.
+    /// It is sound as long as the clock rates of any two members differ by at most 10%: the lease
+    /// starts when a heartbeat that a quorum acknowledged was sent, and an acknowledging member
+    /// votes for no other candidate for a longer period.
     pub fn leads(&self) -> bool {
         self.leased().is_some_and(|index| self.inner.applied.borrow().next > index)
     }
 
-    /// Whether this node leads for certain. Unlike [`Self::leads`] that does not change while a command is
-    /// being applied: for whoever looks after something, and does not read.
+    /// Returns whether this node holds a valid leader lease. Unlike [`Self::leads`], the result
+    /// does not change while a command is being applied, which suits maintenance tasks that do not
+    /// read.
     pub fn has_lease(&self) -> bool {
         self.leased().is_some()
     }
 
-    /// On a leader with a valid lease: the index up to which must be applied what a read that begins
-    /// now sees. That is what is committed, applied here or not: others may have applied and shown it.
+    /// On a leader with a valid lease, returns the index that must be applied before a read. This
+    /// is the commit index, even if it is not applied locally yet, because other members may
+    /// already have applied and exposed it.
     pub(crate) fn leased(&self) -> Option<u64> {
         let inner = &self.inner;
         let raft = inner.raft.read();
@@ -238,8 +243,8 @@ impl Group {
             return Some(0);
         }
         let term = metrics.current_term;
-        // its first entry carries the term and its number: what earlier leaders acknowledged, one of the
-        // same term included, is before it
+        // A leader's first entry carries its term and node id. Everything that earlier leaders
+        // acknowledged, even in the same term, precedes that entry.
         let first = {
             let applied = inner.applied.borrow();
             (applied.term, applied.leader) == (term, inner.node.0)
@@ -250,12 +255,12 @@ impl Group {
         let sole = metrics.membership_config.voter_ids().eq([inner.node.0]);
         let valid = sole || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < READ_LEASE);
         let committed = metrics.cluster_committed.max(metrics.local_committed);
-        // what is applied was committed, though the metrics may not say so yet
+        // An applied entry is committed, even if the metrics do not show that yet.
         let applied = inner.applied.borrow().next.checked_sub(1);
         if valid { committed.map(|log_id| log_id.index).max(applied) } else { None }
     }
 
-    /// On the leader: the index up to which must be applied what a read that begins now sees.
+    /// On the leader, returns the index that must be applied before a read.
     async fn read_index(&self) -> Result<u64, ProposeError> {
         let raft = self.inner.raft();
         let read = raft.get_read_log_id(ReadPolicy::ReadIndex);
@@ -271,7 +276,7 @@ impl Group {
         }
     }
 
-    /// Waits until the entry with this index is applied here.
+    /// Waits until the entry at `index` is applied locally.
     async fn applied_here(&self, index: u64) -> Result<(), ProposeError> {
         let mut applied = self.inner.applied.clone();
         let reached = async {
@@ -287,22 +292,24 @@ impl Group {
         self.in_time(reached).await?
     }
 
-    /// Makes the state machine's state durable and purges the log behind it.
+    /// Makes the state machine durable and purges the log up to that point.
     pub fn checkpoint(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(checkpoint::run(&self.inner))
     }
 
-    /// Why the database of the state machine is damaged, if anything was applied to it since: nothing more is then.
+    /// Returns the error if applying a command found the database corrupt. No further commands are
+    /// applied in that case.
     pub fn damage(&self) -> Option<String> {
         self.inner.machine.damage()
     }
 
-    /// Whether the group has stopped on this node, or is about to: its folder may belong to a new start of it.
+    /// Returns whether the group has stopped or is stopping on this node. Its directory may then
+    /// belong to a new instance of the group.
     pub fn has_ended(&self) -> bool {
         self.inner.waiting.is_closed()
     }
 
-    /// The database here is known to be damaged: from now on no other member gets a copy of it.
+    /// Stops sending snapshots to other members, because the local database is known to be corrupt.
     pub fn give_no_copies(&self) {
         self.inner.copies.give_none();
     }
@@ -322,7 +329,7 @@ impl Group {
         }
     }
 
-    /// `work` within `patience`, `None` if it takes longer.
+    /// Runs `work`, and returns `None` if it takes longer than `timeout`.
     async fn within<T>(&self, patience: Duration, work: impl Future<Output = T>) -> Option<T> {
         match select(pin!(work), self.inner.env.clock.sleep(patience)).await {
             Either::Left((done, _)) => Some(done),
@@ -335,7 +342,8 @@ impl Group {
             RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
                 ProposeError::NotLeader { leader: to.leader_id.map(NodeId) }
             }
-            // it may have been committed under another leader: the same as no answer
+            // The command may have been committed under another leader, so the outcome is unknown,
+            // as after a timeout.
             RaftError::APIError(_) => ProposeError::Unavailable,
             RaftError::Fatal(fatal) => self.fatal(&fatal),
         }
@@ -344,7 +352,7 @@ impl Group {
     pub(crate) fn fatal(&self, fatal: &Fatal<Types>) -> ProposeError {
         match (self.failure(), fatal) {
             (Some(reason), _) => ProposeError::Storage(reason),
-            // it is being started anew with other timings
+            // Raft is restarting with new timings.
             (None, Fatal::Stopped) if !self.inner.waiting.is_closed() => ProposeError::Unavailable,
             (None, Fatal::Stopped) => ProposeError::Stopping,
             (None, fatal) => ProposeError::Storage(fatal.to_string()),

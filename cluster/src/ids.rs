@@ -1,8 +1,8 @@
-//! Numbers of nodes and groups.
+//! Node and group ids.
 
 use std::fmt;
 
-/// Number of a node in the cluster, never used twice.
+/// The id of a node in the cluster. Ids are never reused.
 #[derive(
     Clone,
     Copy,
@@ -24,7 +24,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Number of a group within a cluster. 0 is the domain group; stores count from 1.
+/// The id of a group in the cluster. The domain group is 0, and stores are numbered from 1.
 #[derive(
     Clone,
     Copy,

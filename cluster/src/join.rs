@@ -1,11 +1,12 @@
-//! How a new node becomes one of the cluster: it knocks with a code that a member made.
+//! The protocol by which a new node joins the cluster with an invite code from a member.
 //!
-//! The code names addresses, the fingerprint of the cluster's authority, an invite and a secret. The new node
-//! believes only a server whose certificate is of that authority, so a fake cluster hears nothing. It proves
-//! the secret by a signature with a key derived from it, over keying material exported from this very TLS
-//! connection (RFC 8446 §7.5, RFC 9266) and its whole request: the secret never crosses, and what a relay
-//! sees is good nowhere else. What the directory stores is the public half ([`SecretVerifier`]): whoever
-//! reads it, or a stolen backup, cannot join with it.
+//! The code contains addresses, the fingerprint of the cluster CA, an invite id and a secret. The
+//! new node trusts only a server with a certificate from that CA, so it sends nothing to a fake
+//! cluster. It proves knowledge of the secret with a key derived from it, by signing its whole
+//! request and keying material exported from this TLS connection (RFC 8446 §7.5, RFC 9266). The
+//! secret is never transmitted, and an intermediary cannot replay the proof. The directory stores
+//! only the public key ([`SecretVerifier`]), so reading the directory or a stolen backup does not
+//! allow joining.
 
 pub(crate) mod code;
 pub(crate) mod codec;
@@ -25,45 +26,44 @@ use crate::{NodeId, env::BoxFuture, network::Peer};
 pub use code::{CodeError, InviteCode, SecretVerifier};
 pub use knock::{JoinError, knock};
 
-/// Number of an invite.
 pub type InviteId = [u8; 16];
 
-/// What a new node says about itself.
+/// A new node's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct JoinRequest {
-    /// Its host name.
+    /// The node's host name.
     pub host: String,
-    /// The site that it belongs to; nothing: the site of the member that answers.
+    /// The node's site, or `None` for the site of the responding member.
     pub site: Option<String>,
-    /// Addresses (`host:port`) at which other nodes reach it; empty: the address that it knocks from.
+    /// The addresses (`host:port`) at which other nodes reach the node. If empty, the source
+    /// address of the request is used.
     pub addresses: Vec<String>,
-    /// Version of its program.
+    /// The node's software version.
     pub version: String,
-    /// Highest level that it knows.
+    /// The highest level that the node supports.
     pub level: u32,
-    /// Its public key (SubjectPublicKeyInfo, DER). [`knock`] fills it in; that the node has the private half
-    /// is proven when [`Door::admit`] sees it.
+    /// The node's public key (SubjectPublicKeyInfo, DER), which [`request_join`] fills in.
+    /// Possession of the private key has been verified before [`JoinHandler::admit`] is called.
     pub public_key: Vec<u8>,
 }
 
-/// What a new node gets.
+/// The identity and configuration that an admitted node receives.
 #[derive(Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Admission {
-    /// Its number.
     pub node: NodeId,
-    /// The number of its first store.
+    /// The id of the node's first store.
     pub store: u64,
-    /// Name of the cluster.
+    /// The name of the cluster.
     pub cluster: String,
-    /// Its certificate (DER).
+    /// The node's certificate (DER).
     pub certificate: Vec<u8>,
-    /// Certificates (DER) of the authorities that count.
+    /// The trusted CA certificates (DER).
     pub authorities: Vec<Vec<u8>>,
-    /// The key of the cluster's vault. Secret.
+    /// The secret key of the cluster's vault.
     pub vault_key: Zeroizing<Vec<u8>>,
-    /// The nodes that there are.
+    /// The nodes of the cluster.
     pub peers: Vec<Peer>,
-    /// The level that the cluster works at.
+    /// The cluster's current level.
     pub level: u32,
 }
 
@@ -73,62 +73,66 @@ impl std::fmt::Debug for Admission {
     }
 }
 
-/// Why a member refuses a new node. The texts are for the administrator who typed the code.
+/// The reason why a member refuses a new node. The messages address the administrator who entered
+/// the code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum JoinRefusal {
     /// Another node has used the invite.
     #[error("this code has been used already: make a new one with `posthouse cluster invite`")]
     Used,
-    /// Too old.
+    /// The invite has expired.
     #[error("this code has expired: make a new one with `posthouse cluster invite`")]
     Expired,
-    /// Taken back by an administrator.
+    /// An administrator has revoked the invite.
     #[error("this code was revoked: make a new one with `posthouse cluster invite`")]
     Revoked,
-    /// No such invite.
+    /// The invite does not exist.
     #[error(
         "the cluster knows no such code: it was deleted, or it is of an older state of the cluster; make a new one with `posthouse cluster invite`"
     )]
     Unknown,
-    /// The secret is another one, or somebody stands between the two nodes.
+    /// The secret is wrong, or the connection between the two nodes is intercepted.
     #[error(
         "the proof of the code's secret is wrong: the code was changed, or something between the two nodes opens their connection"
     )]
     BadProof,
-    /// The new node's program is too old.
+    /// The new node's release is too old.
     #[error(
         "the cluster works at level {needs}, which this program does not know: install a newer one"
     )]
     Level {
-        /// The level that it must know.
+        /// The level that the node must support.
         needs: u32,
     },
-    /// The request is not as it should be; the text says what.
+    /// The request is invalid. The string names the offending part.
     #[error("the cluster does not accept what this node says about itself: {0}")]
     Invalid(String),
-    /// It cannot be done at the moment; the text says why. Try again.
+    /// A temporary failure, which the string describes. The request can be retried.
     #[error("the cluster cannot admit a node at the moment: {0}")]
     NotNow(String),
-    /// An administrator has to let it in; then the same code works. The text is the fingerprint that both sides show.
+    /// An administrator must approve the node, after which the same code works. The string is the
+    /// fingerprint that both sides display.
     #[error(
         "an administrator has to let this node in, with `posthouse cluster admit` or on the page Cluster, if the fingerprint there is {0}; then the same code works"
     )]
     Unconfirmed(String),
-    /// Another node knocked with the code before, and waits; the text says which.
+    /// Another node has already presented the code and awaits approval. The string identifies that
+    /// node.
     #[error(
         "{0} knocked with this code before: if that is no node of yours, somebody else has the code, so revoke it and make a new one"
     )]
     Claimed(String),
 }
 
-/// Decides on new nodes: the part of joining that knows the directory.
+/// Decides on join requests. This is the part of the join protocol that depends on the directory.
 pub trait Door: Send + Sync + 'static {
-    /// What proves the secret of an invite; also of one that is used, expired or revoked, as long as it is
-    /// remembered: only who proves the secret learns what became of it. Nothing: there is no such invite.
+    /// Returns the verifier of an invite's secret, or `None` if the invite is unknown. Used,
+    /// expired and revoked invites also have a verifier while they are stored, so that only a
+    /// client that proves the secret learns their status.
     fn verifier(&self, invite: &InviteId) -> Option<SecretVerifier>;
 
-    /// Admits a node whose proof was right. The same invite with the same public key gets the same answer
-    /// again (the new node may not have got the first one).
+    /// Admits a node whose proof is valid. Repeating the call with the same invite and public key
+    /// returns the same result, because the first response may have been lost.
     fn admit(
         &self,
         invite: InviteId,

@@ -1,28 +1,32 @@
-//! How nodes agree. Knows nothing of mail or users.
+//! Raft consensus between nodes. This crate is independent of mail and users.
 //!
-//! Start at [`Node`]: it owns one durable log that all groups of this node share. A [`Group`] is one
-//! Raft group; what it agrees on is a [`StateMachine`]. openraft is an implementation detail of this
-//! crate: no type of it is public. Methods that reach it return boxed futures. An `async fn` is compiled
-//! in each crate that calls it, which would compile openraft again there and multiply build times.
+//! Start at [`Node`], which owns the durable log that all groups of a node share. A [`Group`] is
+//! one Raft group, which replicates a [`StateMachine`]. openraft is an implementation detail: none
+//! of its types is public. Methods that call it return boxed futures, because an `async fn` is
+//! compiled in each calling crate, which would compile openraft again there and multiply build
+//! times.
 //!
-//! Clock, disk, randomness and task spawning are handed in ([`env`]), so that a cluster can be
+//! The clock, disk, randomness and task spawning are injected ([`env`]), so that a cluster can be
 //! simulated from a seed.
 #![forbid(unsafe_code)]
 
-/// Highest level of commands that this program knows. A kind of command is proposed only once all nodes have agreed on its level.
+/// The highest feature level that this release supports. A kind of command is proposed only after
+/// all nodes have agreed on its level.
 ///
-/// 1. What one node could.
+/// 1. Single-node features.
 /// 2. The distributed domain.
-/// 3. Moves of mailboxes.
-/// 4. Documents, sources besides Active Directory.
-/// 5. Changes that two administrators make at once, local parts of more than 64 bytes.
-/// 6. Mailboxes that outlive the store that they were moving from or to; sign-on state that no single wrong clock ends.
-/// 7. Mail as it really is: what the settings, commands and spool entries of this level hold besides.
-/// 8. Directories as they really are: an address belongs to whom the directory gives it, and what it says beside the accounts.
-/// 9. Mail is judged: a message goes into another folder than INBOX, and what was learnt of spam.
+/// 3. Mailbox moves.
+/// 4. Documents; directory sources other than Active Directory.
+/// 5. Concurrent changes by two administrators; local parts longer than 64 bytes.
+/// 6. Mailboxes that outlive the source or target store of their move; login state that a single
+///    wrong clock cannot expire.
+/// 7. Real-world mail handling: additional fields in settings, commands and spool entries.
+/// 8. Real-world directories: the directory determines who owns an address, and supplies data other
+///    than accounts.
+/// 9. Mail filtering: delivery to folders other than INBOX, and spam training data.
 /// 10. Events, tasks, notes and contacts.
-/// 11. Messages with ids and threads that last, uploads, mail that is held back, and what the pages for mail keep.
-/// 12. What was deleted can be got back; the archive; backups by a timetable; moving in.
+/// 11. Stable message and thread ids, uploads, held mail, and webmail state.
+/// 12. Recoverable items, the archive, scheduled backups and migration.
 pub const LEVEL: u32 = 12;
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
-//! The real [`Network`]: TLS 1.3 between nodes, both sides with certificates of the cluster's authority.
+//! The production [`Network`]: mutually authenticated TLS 1.3 between nodes, with certificates from
+//! the cluster CA.
 //!
-//! A node asks over connections that it made itself, one a class and peer, and answers over those that the peer made.
-//! A peer is believed for a certificate of an authority of the cluster that names its number, and a public key
-//! that is pinned for that number. [`frame`] has the bytes, [`connection`] moves them, [`channel`] knows
-//! which questions were handed over, [`dial`] and [`accept`] make connections.
+//! A node sends requests over the connections that it opened, one per peer and class, and responds
+//! over those that the peer opened. A peer is authenticated by a certificate from a cluster CA that
+//! names its id, and by the public key pinned for that id. [`frame`] defines the wire format,
+//! [`connection`] performs the I/O, [`channel`] tracks which requests were sent, and [`dial`] and
+//! [`accept`] establish connections.
 
 mod accept;
 mod assembly;
@@ -51,35 +53,33 @@ use crate::{
 
 pub use crate::network::Peer;
 
-/// What links need.
+/// The configuration of a node's links.
 #[derive(Debug)]
 pub struct LinkOptions {
-    /// This node's number.
+    /// This node's id.
     pub id: NodeId,
-    /// Its private key.
+    /// This node's private key.
     pub key: NodeKey,
-    /// Its certificate (DER).
+    /// This node's certificate (DER).
     pub certificate: Vec<u8>,
-    /// Certificates (DER) of the authorities that count.
+    /// The trusted CA certificates (DER).
     pub authorities: Vec<Vec<u8>>,
-    /// Where it listens.
     pub listener: TcpListener,
-    /// Highest level that this program knows.
+    /// The highest level that this release supports.
     pub level: u32,
-    /// Waits.
     pub timing: Timing,
 }
 
-/// Waits of links.
+/// The intervals and timeouts of links.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
-    /// How often each connection is measured.
+    /// How often a connection is pinged.
     pub ping: Duration,
-    /// After how long without a byte from it a peer counts as gone.
+    /// How long a peer may send nothing before it is considered down.
     pub silence: Duration,
-    /// For a connection, from the first packet to the end of the handshake.
+    /// The timeout from the first packet to the end of the handshake.
     pub handshake: Duration,
-    /// Longest pause between two attempts to connect.
+    /// The maximum delay between two connection attempts.
     pub longest_pause: Duration,
 }
 
@@ -94,23 +94,23 @@ impl Default for Timing {
     }
 }
 
-/// Why links do not start, or do not take what they are given.
+/// An error from starting or reconfiguring the links.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A certificate or key is unusable; the text says which.
+    /// A certificate or key is unusable. The message says which.
     #[error("{0}")]
     Certificate(String),
-    /// The socket.
+    /// The listening socket is unusable.
     #[error("the port for other nodes cannot be used: {0}")]
     Io(#[from] std::io::Error),
 }
 
-/// How often all connections are judged again, for certificates that expire.
+/// How often all connections are verified again, to catch expired certificates.
 const CHECK: Duration = Duration::from_secs(30);
-/// Refusals that are logged in a minute; the rest is only counted.
+/// Refusals beyond this rate are only counted.
 const LOGGED: u64 = 30;
 
-/// The links of this node. Cheap to clone; they end with [`Self::stop`].
+/// The links of this node, which run until [`Self::stop`] is called. Cheap to clone.
 #[derive(Clone)]
 pub struct Links {
     inner: Arc<Inner>,
@@ -129,11 +129,11 @@ struct Inner {
     gate: Arc<Gate>,
     check: Notify,
     stop: watch::Sender<bool>,
-    /// Each completes when its port is free.
+    /// One receiver per listener, which completes when its port is released.
     listening: Mutex<Vec<oneshot::Receiver<()>>>,
     watchers: RwLock<Vec<Watcher>>,
     removed: AtomicBool,
-    /// The minute of the last logged refusal, and how many were logged in it.
+    /// The minute of the last refusal, and the number of refusals in that minute.
     logged: Mutex<(u64, u64)>,
 }
 
@@ -144,7 +144,8 @@ impl std::fmt::Debug for Links {
 }
 
 impl Links {
-    /// Starts to listen. Other nodes are known after [`Self::set_peers`]. Must be called on a tokio runtime.
+    /// Starts listening. No peers are known until [`Self::set_peers`] is called. Must be called on
+    /// a tokio runtime.
     pub fn start(env: Environment, options: LinkOptions) -> Result<Self, StartError> {
         let LinkOptions { id, key, certificate, authorities, listener, level, timing } = options;
         let inner = Arc::new(Inner {
@@ -172,7 +173,8 @@ impl Links {
         Ok(links)
     }
 
-    /// Listens there too, and calls it its address from now on: for a port that was taken when the node started.
+    /// Adds a listener and makes its address the local address. This is for a port that was in use
+    /// when the node started.
     pub fn listen(&self, listener: TcpListener) -> Result<(), StartError> {
         let inner = &self.inner;
         let mut listening = inner.listening.lock();
@@ -187,8 +189,9 @@ impl Links {
         Ok(())
     }
 
-    /// The nodes of the cluster, removed ones too; this node itself is left out. Connections of a node that
-    /// was removed, is not listed, or whose key is another one now, are cut at once. Cheap when nothing changed.
+    /// Sets the nodes of the cluster, including removed ones. This node's own entry is ignored.
+    /// Connections to a node that is removed, unlisted or has a different key are closed
+    /// immediately. The call is cheap if nothing has changed.
     pub fn set_peers(&self, peers: Vec<Peer>) {
         let inner = &self.inner;
         let own = inner.trust.id;
@@ -223,42 +226,44 @@ impl Links {
         inner.registry.check(&inner.trust, inner.env.clock.monotonic());
     }
 
-    /// A renewed certificate (DER) for the same key. Connections are renewed one by one, without a gap.
+    /// Installs a renewed certificate (DER) for the same key. Connections are replaced one by one,
+    /// without interruption.
     pub fn set_certificate(&self, certificate: Vec<u8>) -> Result<(), StartError> {
         self.inner.trust.set_certificate(certificate)?;
         self.inner.registry.renew();
         Ok(())
     }
 
-    /// The authorities (DER) that count from now on; several while one replaces another. Connections that rest
-    /// on none of them are renewed without a gap where that is possible, and cut after some seconds otherwise.
+    /// Sets the trusted CA certificates (DER). There are several during a rotation. Connections
+    /// that none of them validates are replaced without interruption if possible, and otherwise
+    /// closed after a few seconds.
     pub fn set_authorities(&self, authorities: Vec<Vec<u8>>) -> Result<(), StartError> {
         self.inner.trust.set_authorities(authorities)?;
         self.inner.check.notify_one();
         Ok(())
     }
 
-    /// Lets new nodes knock.
+    /// Starts accepting join requests.
     pub fn serve_join(&self, door: Arc<dyn Door>) {
         *self.inner.door.write() = Some(door);
     }
 
-    /// Where it listens.
+    /// Returns the listening address.
     pub fn local_addr(&self) -> SocketAddr {
         *self.inner.address.read()
     }
 
-    /// The highest level that a peer says it knows; nothing until it was connected.
+    /// Returns the highest level that a peer advertises, or `None` if it has not connected yet.
     pub fn level(&self, node: NodeId) -> Option<u32> {
         self.inner.peers.read().get(&node)?.level()
     }
 
-    /// Whether a node of the cluster told that this one was removed from it.
+    /// Returns whether a peer has reported that this node was removed from the cluster.
     pub fn removed(&self) -> bool {
         self.inner.removed.load(Ordering::Relaxed)
     }
 
-    /// Closes the port and all connections. Questions that wait are lost.
+    /// Closes the listeners and all connections. Pending requests fail.
     pub async fn stop(&self) {
         self.inner.stop.send_replace(true);
         let peers = std::mem::take(&mut *self.inner.peers.write());
@@ -270,7 +275,7 @@ impl Links {
         for free in listening {
             let _ = free.await;
         }
-        // the tasks see it at their next turn
+        // The connection tasks notice the stop at their next poll.
         while !self.inner.registry.is_empty() {
             self.inner.env.clock.sleep(Duration::from_millis(1)).await;
         }
@@ -279,17 +284,17 @@ impl Links {
 
 #[cfg(test)]
 impl Links {
-    /// Whether all peers are connected in all classes.
+    /// Returns whether all peers are connected in all classes.
     fn all_up(&self) -> bool {
         self.inner.peers.read().values().all(|peer| peer.is_up())
     }
 
-    /// Live connections in both directions.
+    /// Returns the number of open connections in both directions.
     fn connections(&self) -> usize {
         self.inner.registry.len()
     }
 
-    /// Connections whose other side is not known yet.
+    /// Returns the number of connections whose peer is not authenticated yet.
     fn strangers(&self) -> usize {
         self.inner.gate.len()
     }
@@ -298,7 +303,8 @@ impl Links {
         Arc::clone(&self.inner.trust)
     }
 
-    /// Whether all connections, or those that others made, would stay if only these authorities counted.
+    /// Returns whether all connections, or only the inbound ones if `accepted` is set, would stay
+    /// valid with only these CAs.
     fn rests_on(&self, authorities: &[&[u8]], accepted: bool) -> bool {
         self.inner.registry.rests_on(authorities, accepted, self.inner.env.clock.now())
     }
@@ -318,7 +324,8 @@ impl Inner {
         }
     }
 
-    /// A peer has connected to this node: it is there, so this node need not wait to connect to it.
+    /// Records an inbound connection from a peer. The peer is evidently up, so the reconnection
+    /// backoff is skipped.
     fn heard_from(&self, node: NodeId, level: u32) {
         if let Some(peer) = self.peers.read().get(&node) {
             peer.level.store(level, Ordering::Relaxed);
@@ -339,7 +346,8 @@ impl Inner {
         }
     }
 
-    /// Whether another refusal may be logged: strangers must not fill the log.
+    /// Returns whether another refusal may be logged. Unauthenticated clients must not flood the
+    /// log.
     fn may_log(&self) -> bool {
         let minute = self.env.clock.monotonic().as_secs() / 60;
         let mut logged = self.logged.lock();

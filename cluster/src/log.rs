@@ -1,7 +1,8 @@
 //! The durable log that all groups of a node share.
 //!
-//! [`LogEngine`] is what the consensus layer needs; [`SegmentedLog`] is the one engine. One writer
-//! commits what is queued with one sync, so a slow disk costs the groups one wait, not one each.
+//! [`LogEngine`] is the interface that Raft needs, and [`SegmentedLog`] is its only implementation.
+//! A single writer commits all queued operations with one sync, so the groups share the latency of
+//! a slow disk.
 
 use bytes::Bytes;
 
@@ -20,27 +21,27 @@ mod writer;
 
 pub(crate) use engine::SegmentedLog;
 
-/// Called once when the operation is on disk, or will never be.
+/// A callback that runs once, when the operation is durable or has failed.
 pub(crate) type Done = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 
-/// Why an operation on the log failed.
+/// An error from a log operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LogError {
-    /// A write or a sync failed. Final: nothing is acknowledged until the log is opened again.
+    /// A write or sync failed. Nothing is acknowledged until the log is reopened.
     #[error("log storage failed: {0}")]
     Storage(String),
-    /// A record cannot be read back as it was written. Names file and offset.
+    /// A record is corrupt. The message names the file and offset.
     #[error("log is damaged: {0}")]
     Damaged(String),
     /// One record is larger than half a segment.
     #[error("record of {0} bytes is too large for the log")]
     TooLarge(usize),
-    /// The entries do not follow on what is there.
+    /// The entries are not contiguous with the log.
     #[error("entry {got} does not follow: the next is {next}")]
     Gap {
-        /// Index that was offered.
+        /// The index of the offered entry.
         got: u64,
-        /// Index that would follow.
+        /// The expected index.
         next: u64,
     },
     /// The log was closed.
@@ -48,29 +49,29 @@ pub(crate) enum LogError {
     Closed,
 }
 
-/// What the log holds of one group.
+/// The stored state of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupState {
-    /// Index of the first entry that was not purged.
+    /// The index of the first entry that has not been purged.
     pub first: u64,
-    /// Index that the next entry will have; `first` if there is none.
+    /// The index of the next entry. It equals `first` if the log is empty.
     pub next: u64,
-    /// As saved.
+    /// The last saved vote.
     pub vote: Option<Bytes>,
-    /// As saved.
+    /// The last saved commit position.
     pub committed: Option<Bytes>,
-    /// What [`LogEngine::purge`] was given last.
+    /// The `id` of the last call to [`LogEngine::purge`].
     pub purged: Option<Bytes>,
 }
 
-/// Tunables of a log. Tests take small segments.
+/// The tunable parameters of a log. Tests use small segments.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogOptions {
-    /// Size of a segment in bytes.
+    /// The size of a segment in bytes.
     pub segment: u64,
-    /// Free bytes on the file system below which the log counts as full.
+    /// The free bytes on the file system below which the log counts as full.
     pub min_free: u64,
-    /// Bytes of recent entries that each group keeps in memory.
+    /// The bytes of recent entries that each group keeps in memory.
     pub cache: usize,
 }
 
@@ -80,13 +81,13 @@ impl Default for LogOptions {
     }
 }
 
-/// A durable log of many groups. Operations take effect in memory when the call returns, in the order
-/// of the calls, and on disk when their [`Done`] is called.
+/// A durable log for many groups. Operations take effect in memory in call order when the call
+/// returns, and are on disk when their [`Completion`] runs.
 pub(crate) trait LogEngine: Send + Sync + 'static {
-    /// The groups of which anything is there, ascending.
+    /// Returns the groups that have any stored state, in ascending order.
     fn groups(&self) -> Vec<GroupId>;
 
-    /// What is there of `group`.
+    /// Returns the stored state of `group`.
     fn state(&self, group: GroupId) -> GroupState;
 
     /// Appends entries with consecutive indexes. They can be read when this returns.
@@ -100,20 +101,20 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
     /// Saves the vote.
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Done) -> Result<(), LogError>;
 
-    /// Saves the commit position together with whatever is written next; costs no sync of its own.
+    /// Saves the commit position with the next write, without a sync of its own.
     fn save_committed(&self, group: GroupId, committed: Option<Bytes>);
 
     /// Removes all entries from index `next` on.
     fn truncate(&self, group: GroupId, next: u64, done: Done) -> Result<(), LogError>;
 
-    /// Removes all entries before index `first`. `id` is handed back in [`GroupState::purged`].
+    /// Removes all entries before index `first`. `id` is returned in [`GroupLogState::purged`].
     fn purge(&self, group: GroupId, first: u64, id: Bytes, done: Done) -> Result<(), LogError>;
 
-    /// Removes everything of `group`, as if it had never been.
+    /// Removes all entries and state of `group`.
     fn forget(&self, group: GroupId, done: Done) -> Result<(), LogError>;
 
-    /// Entries in `from..to`, stopping after `max_bytes` but not before the first. Reads files: not
-    /// for the runtime.
+    /// Reads the entries in `from..to`, up to `max_bytes` but at least one. Blocks on file I/O, so
+    /// it must not run on the async runtime.
     fn read(
         &self,
         group: GroupId,
@@ -122,24 +123,28 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
         max_bytes: usize,
     ) -> Result<Vec<Bytes>, LogError>;
 
-    /// As [`Self::read`], `None` if that would have to read a file.
+    /// Like [`Self::read`], but returns `None` instead of reading a file.
     fn read_cached(&self, group: GroupId, from: u64, to: u64, max: usize) -> Option<Vec<Bytes>>;
 
-    /// Why the log acknowledges nothing any more.
+    /// Returns the failure that stopped the log from acknowledging writes, if any.
     fn failed(&self) -> Option<String>;
 
-    /// Whether the disk is too full for new proposals. What was accepted before still fits.
+    /// Returns whether the disk is too full for new proposals. Proposals that were already accepted
+    /// still fit.
     fn is_full(&self) -> bool;
 
-    /// Looks again whether there is space. Cheap; called once a second and when a proposal is refused.
+    /// Checks the free space again. The call is cheap; it is made once a second and whenever a
+    /// proposal is refused.
     fn check_space(&self);
 
-    /// Groups whose entries keep old segments from being used again, when there are many of these.
+    /// Returns the groups whose entries prevent the oldest segment from being reused, if many
+    /// segments are in use.
     fn pinning(&self) -> Vec<GroupId>;
 
-    /// Largest sum of bytes that may be proposed and not yet be on disk.
+    /// Returns the maximum number of bytes that may be proposed but not yet on disk.
     fn in_flight_limit(&self) -> usize;
 
-    /// Writes what is queued and ends. Later operations fail with [`LogError::Closed`].
+    /// Writes the queued operations and closes the log. Later operations fail with
+    /// [`LogError::Closed`].
     fn close(&self, done: Done);
 }

@@ -1,38 +1,42 @@
-//! What a group agrees on.
+//! The interface of a replicated state machine.
 
 use std::path::Path;
 
 use bytes::Bytes;
 use rusqlite::ErrorCode;
 
-/// How far a state machine has come. Stored in the same transaction as the effect of the commands.
+/// The log position that a state machine has applied. It is stored in the same transaction as the
+/// effects of the commands.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Applied {
-    /// Index of the last log entry whose effect is in the state machine.
+    /// The index of the last applied log entry.
     pub index: u64,
-    /// What the consensus layer wants back (log id and membership). Opaque to the state machine.
+    /// Raft's own state (log id and membership), which is opaque to the state machine.
     pub opaque: Vec<u8>,
 }
 
-/// One agreed command.
+/// A committed command.
 #[derive(Clone, Debug)]
 pub struct Command {
-    /// Index of the log entry.
+    /// The index of the log entry.
     pub index: u64,
-    /// The bytes that were handed to [`crate::Group::propose`].
+    /// The bytes that were passed to [`crate::Group::propose`].
     pub data: Bytes,
 }
 
-/// A state machine that cannot go on. Business refusals are not errors: they travel in the answer.
+/// A fatal state machine error. Application-level refusals are not errors; they are returned in the
+/// response.
 #[derive(Debug, thiserror::Error)]
 pub enum MachineError {
-    /// The database or a file failed. The node stops acknowledging and says so.
+    /// A database or file operation failed. The node stops acknowledging commands and reports the
+    /// failure.
     #[error("state machine storage failed: {0}")]
     Storage(String),
-    /// A stored command or row cannot be read. The reason names what and where.
+    /// A stored command or row cannot be decoded. The message identifies it.
     #[error("state machine data cannot be read: {0}")]
     Corrupt(String),
-    /// The database file itself is damaged: the disk did not keep what it had promised. Another member has the same content.
+    /// The database file itself is corrupt, because the disk lost or altered synced data. Another
+    /// member has the same content.
     #[error("the database is damaged: {0}")]
     Damaged(String),
     /// SQLite found the disk full and rolled the transaction back. The state machine can be reopened once there is space.
@@ -61,44 +65,46 @@ impl From<std::io::Error> for MachineError {
     }
 }
 
-/// Writes a copy of a state machine's state as it was when this was made. Blocks; the machine goes on meanwhile.
+/// Writes a snapshot of the state as it was when the job was created. The job blocks, but the state
+/// machine keeps running.
 pub type CopyWork = Box<dyn FnOnce() -> Result<(), MachineError> + Send>;
 
-/// A deterministic state machine: the same commands in the same order give the same state and the
-/// same answers on every node. Time, random numbers and outcomes come in with the command.
+/// A deterministic state machine: the same commands in the same order produce the same state and
+/// responses on every node. Time, random numbers and external results must be part of the command.
 ///
 /// All methods are called from one thread, never from the async runtime, and may block.
 pub trait StateMachine: Send + 'static {
-    /// How far the state machine has come, `None` when it is new.
+    /// Returns the applied position, or `None` if the state machine is new.
     fn applied(&mut self) -> Result<Option<Applied>, MachineError>;
 
-    /// Applies a batch in one transaction, together with `applied`, and returns one answer for each
-    /// command. The batch may be empty (only `applied` moves). A command that cannot be understood
-    /// or is refused must give an answer that says so, not an error.
+    /// Applies a batch and stores `applied` in one transaction, and returns one response per
+    /// command. If the batch is empty, only the position advances. An unrecognised or refused
+    /// command must produce a response that says so, not an error.
     fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError>;
 
-    /// Makes everything that was applied so far durable. Only then may the log be purged behind it.
+    /// Makes all applied commands durable. The log may be purged only up to a checkpoint.
     fn checkpoint(&mut self) -> Result<(), MachineError>;
 
-    /// What writes a complete, consistent copy of the present state into the empty folder `into`, durable when it returns. It may take
-    /// minutes and is done elsewhere.
+    /// Returns a job that durably writes a complete, consistent snapshot of the current state into
+    /// the empty directory `into`. The job may take minutes, and runs on another thread.
     fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError>;
 
-    /// Replaces the whole state by the copy in `from`. A crash in the middle leaves the old or the
+    /// Replaces the whole state with the snapshot in `from`. A crash leaves either the old or the
     /// new state.
     fn install(&mut self, from: &Path) -> Result<(), MachineError>;
 
-    /// Steps of the schema. A copy that needs more than are known is not taken: whoever sends it was updated before.
+    /// Returns the schema version. A snapshot that needs more migration steps than this node knows
+    /// is refused, because its sender was upgraded first.
     fn schema(&self) -> Schema {
         Schema::default()
     }
 }
 
-/// How many steps of a schema count, for copies between programs of different age.
+/// The schema version in migration steps, for exchanging snapshots between different releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Schema {
-    /// Those that this program knows.
+    /// The number of steps that this release knows.
     pub known: u32,
-    /// Those that a program must know to go on with a copy from this one.
+    /// The number of steps that a release must know to use a snapshot from this one.
     pub needed: u32,
 }

@@ -1,8 +1,9 @@
-//! How nodes reach each other: handed in like clock and disk, so that a cluster can be simulated.
+//! The interface between nodes. It is injected like the clock and the disk, so that a cluster can
+//! be simulated.
 //!
-//! Everything between nodes is a question with one answer. What is large (a snapshot, a body) is asked
-//! for or offered in parts of at most [`MAX_MESSAGE`] bytes. The real network is the links between nodes; the
-//! sender's number that a [`Handler`] gets is proven by its certificate there.
+//! All communication consists of requests with one response each. Large objects, such as snapshots
+//! and bodies, are fetched or sent in chunks of at most [`MAX_MESSAGE_SIZE`] bytes. In production,
+//! the sender id that a [`RequestHandler`] receives is authenticated by the sender's certificate.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,57 +11,57 @@ use bytes::Bytes;
 
 use crate::{NodeId, env::BoxFuture};
 
-/// Largest question or answer in bytes.
+/// The maximum size of a request or response in bytes.
 pub const MAX_MESSAGE: usize = 16 << 20;
 
-/// Another node, as the directory has it.
+/// Another node, as recorded in the directory.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Peer {
-    /// Its number.
     pub node: NodeId,
-    /// Where it listens (`host:port`), in the order in which they are tried.
+    /// The node's addresses (`host:port`), in the order in which they are tried.
     pub addresses: Vec<String>,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the node's public key.
     pub key: [u8; 32],
-    /// Whether it was removed from the cluster: it is refused, for good.
+    /// Whether the node was removed from the cluster, and is therefore refused permanently.
     pub removed: bool,
 }
 
-/// Traffic that shares connections. Each has its own, so that a large body never delays a heartbeat.
+/// A class of traffic. Each class has its own connections, so that a large body never delays a
+/// heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
-    /// Votes, heartbeats, entries.
+    /// Votes, heartbeats and log entries.
     Raft,
-    /// Proposals, store requests, change events, states of nodes.
+    /// Proposals, store requests, change events and node status.
     Request,
     /// Snapshots and bodies.
     Bulk,
 }
 
-/// Whom a question is for on the other node.
+/// Identifies the handler of a request on the receiving node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Service(pub u8);
 
 impl Service {
-    /// Consensus: append, vote, pre-vote, transfer of leadership.
+    /// Raft: append, vote, pre-vote and leadership transfer.
     pub const RAFT: Self = Self(0);
     /// Proposals and reads for a group that the other node leads.
     pub const GROUP: Self = Self(1);
-    /// Parts of a snapshot.
+    /// Snapshot chunks.
     pub const SNAPSHOT: Self = Self(2);
-    /// A call of a store (`posthouse-store`).
+    /// Store requests (`posthouse-store`).
     pub const STORE: Self = Self(16);
     /// Change events of a store.
     pub const STORE_EVENTS: Self = Self(17);
-    /// Parts of bodies.
+    /// Chunks of bodies.
     pub const BODIES: Self = Self(18);
-    /// State of a node, for the administrator.
+    /// Node status for administrators.
     pub const NODE: Self = Self(32);
 
-    /// Updates of appliances, and pieces of them.
+    /// Appliance updates and their chunks.
     pub const UPDATES: Self = Self(33);
 
-    /// Which connections it uses.
+    /// Returns the traffic class that the service uses.
     pub fn class(self) -> Class {
         match self {
             Self::RAFT => Class::Raft,
@@ -70,61 +71,63 @@ impl Service {
     }
 }
 
-/// Why a question has no answer.
+/// The reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkError {
-    /// The other node has certainly not seen the question: ask it again, or another one.
+    /// The peer has definitely not received the request, which can safely be retried there or on
+    /// another node.
     #[error("{0} cannot be reached: {1}")]
     Unreachable(NodeId, String),
-    /// No answer in time, or the connection broke: the question may have taken effect.
+    /// The request timed out or the connection broke. The request may have taken effect.
     #[error("no answer from {0}: {1}")]
     Lost(NodeId, String),
-    /// The other node answered that it cannot: the text says why.
+    /// The peer refused the request for this reason.
     #[error("{0} refused: {1}")]
     Refused(NodeId, String),
 }
 
-/// Answers questions of other nodes. An error text goes to the asking node as [`LinkError::Refused`].
+/// Handles requests from other nodes. The caller receives an error string as
+/// [`LinkError::Refused`].
 pub trait Handler: Send + Sync + 'static {
-    /// Answers one question of node `from`.
+    /// Handles one request from node `from`.
     fn handle(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>>;
 }
 
-/// How a peer is reached at the moment.
+/// The current state of the link to a peer.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct PeerState {
-    /// Which node.
     pub node: NodeId,
-    /// Whether it answers.
+    /// Whether the peer responds.
     pub reachable: bool,
-    /// Round trip, median of the last measurements.
+    /// The round-trip time: the lower quartile of recent measurements.
     pub round_trip: Option<Duration>,
-    /// Since when it has not answered (or has answered again), by the monotonic clock.
+    /// The monotonic time at which the peer's reachability last changed.
     pub since: Duration,
-    /// Its wall clock minus ours in milliseconds.
+    /// The peer's wall-clock time minus the local one, in milliseconds.
     pub clock_difference: Option<i64>,
-    /// Why it is not reachable, for the administrator.
+    /// The reason why the peer is unreachable, for administrators.
     pub problem: Option<String>,
 }
 
-/// What a network notices about a peer at once, before anybody asked it.
+/// A change in a peer's state that the network reports without being queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
-    /// It answers (again).
+    /// The peer has become reachable.
     Up,
-    /// Its host refuses connections that its program took before: the program died or was stopped.
+    /// The peer's host refuses connections that it accepted before, so its process has crashed or
+    /// was stopped.
     Died,
-    /// Nothing was heard from it for the settled time.
+    /// The peer has sent nothing for the idle timeout.
     Silent,
 }
 
-/// Gets hints. Must not block.
+/// A callback for peer events. It must not block.
 pub type Watcher = Arc<dyn Fn(NodeId, Hint) + Send + Sync>;
 
-/// A connection to other nodes.
+/// The transport to other nodes.
 pub trait Network: Send + Sync + 'static {
-    /// Asks node `to` and waits at most `patience` for the answer.
+    /// Sends a request to node `to`, and waits at most `timeout` for the response.
     fn ask(
         &self,
         to: NodeId,
@@ -133,19 +136,19 @@ pub trait Network: Send + Sync + 'static {
         patience: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>>;
 
-    /// Answers questions for `service` from now on. The last handler counts.
+    /// Registers the handler for `service`, replacing any earlier one.
     fn serve(&self, service: Service, handler: Arc<dyn Handler>);
 
-    /// All peers that this node knows, itself left out.
+    /// Returns the state of all known peers, excluding this node.
     fn peers(&self) -> Vec<PeerState>;
 
-    /// Tells `watcher` at once what is noticed about peers. A network that notices nothing never calls it.
+    /// Registers a callback for peer events. A network that detects none never calls it.
     fn watch(&self, watcher: Watcher) {
         let _ = watcher;
     }
 }
 
-/// No other nodes.
+/// A network without other nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Alone;
 

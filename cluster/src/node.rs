@@ -18,21 +18,21 @@ mod groups;
 
 pub use force::{ForceError, Forced};
 
-/// How to open a node.
+/// The options for opening a node.
 #[derive(Clone)]
 pub struct NodeOptions {
-    /// This node's number.
+    /// This node's id.
     pub id: NodeId,
-    /// Folder of the shared log; created if missing.
+    /// The directory of the shared log. It is created if it is missing.
     pub log: PathBuf,
-    /// How other nodes are reached, and reach this one.
+    /// The transport to and from other nodes.
     pub network: Arc<dyn Network>,
-    /// Highest level that this node takes part in: [`LEVEL`], or less to act as an older program does.
+    /// The highest level that this node supports: [`LEVEL`], or less to emulate an earlier release.
     pub level: u32,
 }
 
 impl NodeOptions {
-    /// A node without others.
+    /// Returns the options for a node without peers.
     pub fn alone(id: NodeId, log: impl Into<PathBuf>) -> Self {
         Self { id, log: log.into(), network: Arc::new(Alone), level: LEVEL }
     }
@@ -44,7 +44,7 @@ impl fmt::Debug for NodeOptions {
     }
 }
 
-/// How often free space is looked at.
+/// How often the free disk space is checked.
 const SPACE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One node's part of the cluster: the shared log and the groups that use it.
@@ -64,19 +64,20 @@ struct Inner {
 }
 
 impl Node {
-    /// Opens the shared log, cuts a torn tail, refuses damage before it.
+    /// Opens the shared log. A torn tail is truncated, and corruption before the tail is an error.
     pub async fn open(env: Environment, options: NodeOptions) -> Result<Self, OpenError> {
         Self::open_with(env, options, LogOptions::default()).await
     }
 
-    /// As [`Self::open`], with a log that fits into a simulated disk: commands are at most 100 KiB long.
+    /// Like [`Self::open`], but with a log that fits on a simulated disk. Commands are limited to
+    /// 64 KiB, a quarter of a segment.
     #[cfg(feature = "simulation")]
     pub async fn open_small(env: Environment, options: NodeOptions) -> Result<Self, OpenError> {
         let log = LogOptions { segment: 256 << 10, min_free: 512 << 10, cache: 64 << 10 };
         Self::open_with(env, options, log).await
     }
 
-    /// As [`Self::open`], with other sizes.
+    /// Like [`Self::open`], but with custom log options.
     pub(crate) async fn open_with(
         env: Environment,
         options: NodeOptions,
@@ -96,54 +97,52 @@ impl Node {
         Ok(Self { inner })
     }
 
-    /// Highest level that this node takes part in.
+    /// Returns the highest level that this node supports.
     pub fn level(&self) -> u32 {
         self.inner.options.level
     }
 
-    /// What was handed in.
     pub fn environment(&self) -> &Environment {
         &self.inner.env
     }
 
-    /// This node's number.
     pub fn id(&self) -> NodeId {
         self.inner.options.id
     }
 
-    /// How other nodes are reached.
     pub fn network(&self) -> &Arc<dyn Network> {
         &self.inner.options.network
     }
 
-    /// Bytes per second that this node copies for replicas, all together.
+    /// Sets the combined rate limit for this node's replica copies.
     pub fn set_copy_rate(&self, bytes_per_second: u64) {
         self.inner.bulk.rate.set(bytes_per_second);
     }
 
-    /// What copies for replicas keep to.
+    /// Returns the rate limiter for replica copies.
     pub fn copy_rate(&self) -> &CopyRate {
         &self.inner.bulk.rate
     }
 
-    /// The groups that run here.
+    /// Returns the groups that run on this node.
     pub fn groups(&self) -> Vec<Group> {
         self.inner.groups.all()
     }
 
-    /// The groups of which the log holds anything, whether they run or not. What does not run keeps the log from being used
-    /// again: start it, or forget it ([`Self::forget_group`]).
+    /// Returns the groups that have state in the log, whether or not they are running. A group that
+    /// is not running prevents log segments from being reused, so start it or remove it with
+    /// [`Self::forget_group`].
     pub fn logged(&self) -> Vec<GroupId> {
         self.inner.engine.groups()
     }
 
-    /// The group with this number, if it runs here.
+    /// Returns the group with this id, if it runs on this node.
     pub fn group(&self, id: GroupId) -> Option<Group> {
         self.inner.groups.get(id)
     }
 
-    /// Hands over every leadership to a voter that can take it, stops all groups after what was proposed
-    /// is answered, and closes the log.
+    /// Transfers every leadership to an eligible voter, stops all groups after their pending
+    /// proposals complete, and closes the log.
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async move {
             let groups = self.groups();
@@ -179,7 +178,7 @@ async fn open_log(
     opened.await.map_err(|_| storage("opening the log was given up".into()))?
 }
 
-/// Looks for free space as long as the log is there.
+/// Spawns a task that checks the free disk space until the log is dropped.
 fn watch_space(env: &Environment, engine: &Arc<dyn LogEngine>) {
     let (clock, engine) = (env.clock.clone(), Arc::downgrade(engine));
     let watch = async move {

@@ -1,4 +1,4 @@
-//! Who may use whom among the modules of this crate, top to bottom only.
+//! Tests the layering of this crate's modules: dependencies point only downwards.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The modules, top first. Each uses only those that follow.
+/// The modules, from the top layer down. Each may use only those after it.
 const ORDER: &[&str] = &[
     "fuzz",
     "node",
@@ -31,14 +31,14 @@ const ORDER: &[&str] = &[
     "ids",
 ];
 
-/// Code without comments and tests.
+/// Returns the source of a file without comments and tests.
 fn code(path: &Path) -> String {
     let text = fs::read_to_string(path).unwrap();
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
     text.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
 }
 
-/// The first words of what stands in these braces, or of the one path.
+/// Returns the first segment of each path in a braced list, or of a single path.
 fn first_words(paths: &str) -> Vec<String> {
     let word = |text: &str| {
         text.trim().split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap().to_owned()
@@ -59,12 +59,12 @@ fn first_words(paths: &str) -> Vec<String> {
             _ => {}
         }
     }
-    // behind the last comma
+    // A trailing comma leaves an empty item.
     all.retain(|word| !word.is_empty());
     all
 }
 
-/// Where `lib.rs` has the names from that it shows.
+/// Maps each name that `lib.rs` re-exports to its module.
 fn homes() -> BTreeMap<String, String> {
     let lib = code(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lib.rs"));
     let mut homes = BTreeMap::new();
@@ -76,7 +76,7 @@ fn homes() -> BTreeMap<String, String> {
     homes
 }
 
-/// Adds the files below a folder, without tests.
+/// Collects the files below a directory, excluding tests.
 fn add_files(folder: &Path, all: &mut Vec<PathBuf>) {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     for path in entries.filter(|path| path.file_stem().is_none_or(|name| name != "tests")) {

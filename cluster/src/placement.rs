@@ -1,15 +1,17 @@
-//! Where things should be: who votes in the domain group, which nodes have replicas of which store, and the next
-//! step of a group towards that. Pure functions over what the leader of the domain group sees: no clock, no network.
+//! Placement: which nodes vote in the domain group, which nodes hold replicas of each store, and a
+//! group's next step towards that. These are pure functions of what the domain group's leader sees,
+//! without a clock or network.
 //!
-//! [`plan`] says what should be (it is run by the leader of the domain group, and its orders are written into the
-//! directory or carried out on the domain group). [`next_step`] says how a group gets there, one change of its
-//! membership at a time (it is run by the leader of each store's group, and by [`plan`] for the domain group). Run again
-//! and again, they come to rest; every order has its reason in words.
+//! [`plan`] computes the desired state. The domain group's leader runs it, and writes its changes
+//! to the directory or applies them to the domain group. [`next_step`] moves a group towards its
+//! target, one membership change at a time. The leader of each store's group runs it, as does
+//! [`plan`] for the domain group. Repeated runs converge, and every change carries a readable
+//! reason.
 //!
-//! Rules that hold at every step, whatever the view is:
-//! - the last complete replica of a store is never given up,
-//! - a change of voters leaves a majority of the new voters answering,
-//! - what is silent is replaced by something, never by nothing.
+//! These invariants hold at every step, for any view:
+//! - The last complete replica of a store is never removed.
+//! - After a change of voters, a quorum of the new voters is reachable.
+//! - An unreachable member is replaced, never just dropped.
 
 mod loss;
 mod members;
@@ -28,38 +30,32 @@ use crate::{GroupId, NodeId, log::LogOptions};
 pub use loss::{Loss, can_leave, can_remove, what_if_lost};
 pub use members::{MemberStep, Target, next_step};
 
-/// Most voters of a group.
+/// The maximum number of voters in a group.
 pub const MAX_VOTERS: usize = 5;
 
-/// A member of the cluster. Removed nodes are not listed: a member of a group that is not listed here is one that was
-/// removed.
+/// A member of the cluster. Removed nodes are not listed, so a group member without a `NodeView`
+/// has been removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeView {
-    /// Which.
     pub id: NodeId,
-    /// Its site.
     pub site: String,
-    /// Whether it is being emptied.
+    /// Whether the node is being drained.
     pub draining: bool,
-    /// Whether it answers.
     pub answers: bool,
-    /// For how long it has answered, or not.
+    /// How long the node has been reachable or unreachable.
     pub since: Duration,
-    /// Free bytes where its data is, if known.
+    /// The free bytes on the node's data disk, if known.
     pub disk_free: Option<u64>,
 }
 
-/// The membership of a group as it is.
+/// The current membership of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupView {
-    /// Who votes.
     pub voters: BTreeSet<NodeId>,
-    /// Who has the log without a vote.
     pub learners: BTreeSet<NodeId>,
-    /// Who leads.
     pub leader: Option<NodeId>,
-    /// Members, the leader itself included, that have everything: the log but for a short tail and, of a store, all
-    /// bodies.
+    /// The members, including the leader, that are caught up: they have the log except for a short
+    /// tail and, for a store, all bodies.
     pub ready: BTreeSet<NodeId>,
 }
 
@@ -69,42 +65,44 @@ impl GroupView {
     }
 }
 
-/// A store: as it should be, by the directory, and as it is.
+/// The desired state of a store according to the directory, and its actual state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreView {
-    /// Its group.
     pub id: GroupId,
-    /// Who should lead it.
+    /// The preferred leader.
     pub home: NodeId,
-    /// Who should have a replica.
+    /// The nodes that should have a replica.
     pub replicas: BTreeSet<NodeId>,
-    /// How many replicas are wanted.
+    /// The desired number of replicas.
     pub wanted: u8,
-    /// Goes away once it is empty.
+    /// Whether the store is removed once it is empty.
     pub retired: bool,
-    /// Mailboxes in it.
+    /// The number of mailboxes in the store.
     pub mailboxes: u64,
-    /// Messages that wait in its spool; `None` while no replica answers, and there may be some.
+    /// The number of messages in the store's spool, or `None` if it is unknown because no replica
+    /// responds.
     pub spooled: Option<u64>,
-    /// Its size in bytes.
+    /// The size of the store in bytes.
     pub bytes: u64,
-    /// Its group; `None` while nobody leads it or its leader does not answer.
+    /// The store's group, or `None` if it has no reachable leader.
     pub group: Option<GroupView>,
-    /// While there is no `group`: the members as those that answer know each other. Ready are those that have most of the log and
-    /// all bodies; what the silent ones have is not known.
+    /// While `group` is `None`, the membership as the reachable members know it. The ready members
+    /// are those with the longest log and all bodies. The state of unreachable members is unknown.
     pub stuck: GroupView,
 }
 
-/// What administrators decide. See the settings `cluster.*`.
+/// The placement policy. See the `cluster.*` settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// How long a node may be silent before its part is given to another.
+    /// How long a node may be unreachable before it is replaced.
     pub replace_after: Duration,
-    /// How long a home must have answered before it gets its leadership back.
+    /// How long a home node must have been reachable before leadership returns to it.
     pub settle: Duration,
-    /// Free bytes below which a leader hands over to a replica with room: its log and its database will refuse soon.
+    /// The free bytes below which a leader transfers leadership to a replica with enough space,
+    /// because its log and database will soon refuse writes.
     pub low_disk: u64,
-    /// Free bytes from which on a node counts as one with room. More than `low_disk`, or the leadership would go back and forth.
+    /// The free bytes at which a node has enough space to lead. This exceeds `low_disk`, so that
+    /// leadership does not flap.
     pub room: u64,
 }
 
@@ -120,16 +118,13 @@ impl Default for Rules {
     }
 }
 
-/// What the leader of the domain group sees.
+/// The cluster as the domain group's leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// All members, draining ones too.
+    /// All members, including draining ones.
     pub nodes: Vec<NodeView>,
-    /// The domain group.
     pub domain: GroupView,
-    /// All stores.
     pub stores: Vec<StoreView>,
-    /// The rules.
     pub rules: Rules,
 }
 
@@ -138,18 +133,18 @@ impl View {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// It is listed and answers.
+    /// Returns whether the node is listed and reachable.
     fn answers(&self, id: NodeId) -> bool {
         self.node(id).is_some_and(|node| node.answers)
     }
 
-    /// Whether its disk has room for what a leader writes. Not knowing is no reason to say no.
+    /// Returns whether the node has enough disk space to lead. Unknown free space counts as enough.
     fn has_room(&self, id: NodeId) -> bool {
         let free = self.node(id).and_then(|node| node.disk_free);
         free.is_none_or(|free| free >= self.rules.room)
     }
 
-    /// What is left on its disk, if it will soon have to refuse what a leader writes.
+    /// Returns the node's free bytes if they are below the `low_disk` threshold.
     fn short_of_room(&self, id: NodeId) -> Option<u64> {
         self.node(id)?.disk_free.filter(|free| *free < self.rules.low_disk)
     }
@@ -158,19 +153,19 @@ impl View {
         self.node(id).map(|node| node.site.as_str())
     }
 
-    /// It may be counted on: it answers, or has been silent only for a while, and is not being emptied.
+    /// Returns whether the node is not draining, and is reachable or only briefly unreachable.
     fn is_usable(&self, id: NodeId) -> bool {
         self.node(id).is_some_and(|node| {
             !node.draining && (node.answers || node.since <= self.rules.replace_after)
         })
     }
 
-    /// Whether most of `voters` answer.
+    /// Returns whether a majority of `voters` is reachable.
     fn majority_answers(&self, voters: &BTreeSet<NodeId>) -> bool {
         voters.iter().filter(|node| self.answers(**node)).count() > voters.len() / 2
     }
 
-    /// What is wrong with a node, in words; empty if nothing is.
+    /// Describes what is wrong with a node. Returns an empty string if the node is healthy.
     fn trouble(&self, id: NodeId) -> String {
         match self.node(id) {
             None => format!("{id} was removed"),
@@ -183,30 +178,27 @@ impl View {
     }
 }
 
-/// Something to be done.
+/// A change that the planner requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// A change of the domain group's members.
+    /// A membership change of the domain group.
     Domain(MemberStep),
-    /// Home and replicas that a store should have from now on: to be written into the directory.
+    /// The new home and replicas of a store, to be written to the directory.
     Store {
-        /// Which.
         store: GroupId,
-        /// Who should lead it.
+        /// The preferred leader.
         home: NodeId,
-        /// Who should have a replica, the home included.
+        /// The nodes that should have a replica, including the home.
         replicas: BTreeSet<NodeId>,
     },
-    /// An empty, retired store to be forgotten: to be written into the directory.
+    /// The removal of an empty, retired store from the directory.
     RemoveStore(GroupId),
 }
 
-/// Something to be done, and why. The reason is a phrase such as `node 3 has not answered for 700 s`.
+/// A change and its reason, which is a phrase such as `node 3 has not answered for 700 s`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Action {
-    /// What.
     pub order: Order,
-    /// Why.
     pub why: String,
 }
 
@@ -223,7 +215,7 @@ impl std::fmt::Display for Action {
     }
 }
 
-/// Numbers of nodes in words.
+/// Formats node ids for a message.
 pub(crate) fn list(nodes: &BTreeSet<NodeId>) -> String {
     let numbers: Vec<String> = nodes.iter().map(|node| node.0.to_string()).collect();
     match numbers.as_slice() {
@@ -233,7 +225,8 @@ pub(crate) fn list(nodes: &BTreeSet<NodeId>) -> String {
     }
 }
 
-/// What should be done now, in this order. Empty when all is as it should be, or nothing more can be done for the moment.
+/// Returns the actions to perform now, in order. The list is empty if the cluster is in its desired
+/// state or nothing can be done at the moment.
 pub fn plan(view: &View) -> Vec<Action> {
     let mut actions = Vec::new();
     if let Some((step, why)) = next_step(view, &view.domain, &domain_target(view)) {
@@ -248,7 +241,7 @@ pub fn plan(view: &View) -> Vec<Action> {
     actions
 }
 
-/// Members and voters that the domain group should have: everybody, and the chosen few.
+/// Returns the target of the domain group: all nodes are members, and the selected ones vote.
 pub fn domain_target(view: &View) -> Target {
     Target {
         members: view.nodes.iter().map(|node| node.id).collect(),
@@ -257,7 +250,7 @@ pub fn domain_target(view: &View) -> Target {
     }
 }
 
-/// Members and voters that a store's group should have.
+/// Returns the target membership of a store's group.
 pub fn store_target(view: &View, store: &StoreView) -> Target {
     let empty = GroupView::default();
     let group = store.group.as_ref().unwrap_or(&empty);
@@ -268,13 +261,14 @@ pub fn store_target(view: &View, store: &StoreView) -> Target {
     }
 }
 
-/// What nodes have to carry, kept up to date while a plan is made.
+/// The load of each node, which is updated while a plan is built.
 #[derive(Debug, Default)]
 struct Load {
     replicas: BTreeMap<NodeId, usize>,
-    /// Stores with mailboxes that are at home there: the empty one that a new node begins with is no work.
+    /// The number of stores with mailboxes that have their home on each node. The empty store with
+    /// which a new node starts does not count.
     homes: BTreeMap<NodeId, usize>,
-    /// Replicas that are being filled.
+    /// The number of replicas that are still catching up on each node.
     filling: BTreeMap<NodeId, usize>,
 }
 

@@ -1,4 +1,5 @@
-//! openraft behind our own types. Nothing outside this module and [`crate::Group`] names it.
+//! Wraps openraft in this crate's own types. Only this module and [`crate::Group`] refer to
+//! openraft.
 
 use std::{fmt, sync::Arc};
 
@@ -19,19 +20,19 @@ mod tests;
 pub(crate) mod timing;
 pub(crate) mod wire;
 
-/// Proposals that wait for the consensus layer's loop.
+/// The maximum number of proposals that wait for the Raft core.
 const API_QUEUE: u64 = 8192;
 
-/// Entries of one question to a follower at most; bytes are bounded by the log's reader.
+/// The maximum number of entries in one request to a follower. The log reader bounds their size.
 const PAYLOAD: u64 = 1024;
 
-/// A command on its way through the log.
+/// A command as a log entry's payload.
 #[derive(Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Proposal(pub Bytes);
 
 impl fmt::Debug for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // never the bytes: they may hold secrets
+        // The bytes are never printed, because they may contain secrets.
         write!(f, "{} bytes", self.0.len())
     }
 }
@@ -43,7 +44,7 @@ impl fmt::Display for Proposal {
 }
 
 openraft::declare_raft_types!(
-    /// What openraft is instantiated with.
+    /// The type configuration of openraft.
     pub(crate) Types:
         D = Proposal,
         R = Bytes,
@@ -59,7 +60,7 @@ pub(crate) type Membership = openraft::alias::StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<Types>;
 pub(crate) type Raft = openraft::Raft<Types, machine::RaftMachine>;
 
-/// openraft's settings for a group.
+/// Builds the openraft configuration of a group.
 pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config>, OpenError> {
     let config = openraft::Config {
         cluster_name: name.to_owned(),
@@ -67,14 +68,14 @@ pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config
         heartbeat_min_interval: Some(timing.heartbeat.as_millis() as u64 / 2),
         election_timeout_min: timing.election.0.as_millis() as u64,
         election_timeout_max: timing.election.1.as_millis() as u64,
-        // a leader without a majority goes quiet and asks again in turns of this length
+        // A leader without a quorum pauses, and probes its followers again at this interval.
         quorum_loss_probe_interval: Some(timing.election.1.as_millis() as u64 * 5 / 2),
         enable_pre_vote: Some(true),
-        // the state machine is not synced in `apply`: a restarted leader must be elected again
+        // The state machine is not synced in `apply`, so a restarted leader must be elected again.
         enable_leader_restore: Some(false),
-        // our own policy decides (crate::group)
+        // The checkpoint policy in `crate::group` triggers snapshots.
         snapshot_policy: openraft::SnapshotPolicy::Never,
-        // our own policy purges, too
+        // The same policy purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: PAYLOAD,
         purge_batch_size: 1,
@@ -85,7 +86,7 @@ pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config
     config.validate().map(Arc::new).map_err(|error| OpenError::Group(error.to_string()))
 }
 
-/// Starts the consensus layer of a group on what its log and its machine have.
+/// Starts Raft for a group from its log and state machine.
 pub(crate) async fn start<P>(
     node: NodeId,
     name: &str,

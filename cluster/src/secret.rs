@@ -1,5 +1,5 @@
-//! A number that only one folder knows. What its files are marked with cannot be written by anybody who merely chooses what is
-//! stored in them.
+//! A random secret per directory. The tags derived from it cannot be forged by someone who controls
+//! only the data stored in the directory's files.
 
 use std::{io, path::Path};
 
@@ -7,17 +7,17 @@ use ring::hmac;
 
 use crate::{Environment, env::Open};
 
-/// Name of the file.
 const FILE: &str = "secret";
-/// Bytes of the number; a CRC-32 of them follows.
+/// The length of the secret in bytes. Its CRC-32 follows it in the file.
 const LENGTH: usize = 32;
 
-/// The secret of a folder.
+/// The secret of a directory.
 pub struct Secret(hmac::Key);
 
 impl Secret {
-    /// Reads the secret of `folder`. If there is none, one is made, which is on disk when this returns, unless something in the
-    /// folder was `used` with it: then it is lost, and so is the folder ([`io::ErrorKind::InvalidData`]). Blocks.
+    /// Reads the secret of `dir`, or durably creates one if it is missing or corrupt. If `used`
+    /// says that files already depend on the secret, the directory is unrecoverable instead, and
+    /// the call fails with [`io::ErrorKind::InvalidData`]. Blocks.
     pub fn open(env: &Environment, folder: &Path, used: bool) -> io::Result<Self> {
         let path = folder.join(FILE);
         let mut bytes = [0; LENGTH + 4];
@@ -43,7 +43,7 @@ impl Secret {
         Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, key)))
     }
 
-    /// What the file with this number is marked with.
+    /// Returns the tag of the file with this number.
     pub fn mark(&self, number: u64) -> [u8; 8] {
         let tag = hmac::sign(&self.0, &number.to_le_bytes());
         std::array::from_fn(|at| tag.as_ref().get(at).copied().unwrap_or_default())

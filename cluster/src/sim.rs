@@ -1,10 +1,10 @@
-//! A simulated environment, for tests: clocks that move when told, randomness from a seed, a disk
-//! in memory that forgets what was not synced, and workers that are tasks of one runtime.
+//! A simulated environment for tests: manually advanced clocks, seeded randomness, an in-memory
+//! disk that loses unsynced data, and workers that are tasks of one runtime.
 //!
-//! [`environment`] is for one node: run it on a current-thread runtime. [`World`] is for many, with a
-//! network between them that breaks as told. One seed gives one history, as far as the code under
-//! test takes everything from its [`Environment`] and [`Network`](crate::network::Network).
-//! [`history`] judges what clients saw.
+//! [`environment`] simulates one node, and must run on a current-thread runtime. [`World`]
+//! simulates many nodes, on a network with injected faults. A seed determines the whole run,
+//! provided that the code under test uses only its [`Environment`] and
+//! [`Network`](crate::network::Network). [`history`] checks what clients observed.
 
 use std::{
     collections::BTreeMap,
@@ -42,19 +42,20 @@ pub use net::{Exchange, Link, SimNetwork, Wires};
 #[cfg(any(test, feature = "simulation"))]
 pub use world::{Boot, Sequence, World};
 
-/// When simulated time begins: 2026-01-01, UTC.
+/// The start of simulated time: 2026-01-01, UTC.
 const START: u64 = 1_767_225_600_000;
 
-/// Environment variable that names the one seed to run, to see a failure again.
+/// The environment variable that selects a single seed, to reproduce a failure.
 pub const SEED: &str = "POSTHOUSE_SIM_SEED";
-/// Environment variable that says how many seeds to run instead of the usual number.
+/// The environment variable that overrides the number of seeds.
 pub const ROUNDS: &str = "POSTHOUSE_SIM_ROUNDS";
-/// Environment variable that says for how many minutes new seeds are run.
+/// The environment variable that sets for how many minutes random seeds are run.
 pub const MINUTES: &str = "POSTHOUSE_SIM_MINUTES";
-/// Environment variable that says on how many threads new seeds are run.
+/// The environment variable that sets on how many threads random seeds are run.
 pub const THREADS: &str = "POSTHOUSE_SIM_THREADS";
 
-/// The seeds that a test runs: `usual` many, or what [`SEED`] or [`ROUNDS`] says.
+/// Returns the seeds for a test: `default_count` seeds, unless [`SEED_VAR`] or [`ROUNDS_VAR`] is
+/// set.
 pub fn seeds(usual: u64) -> Range<u64> {
     let number = |name| std::env::var(name).ok().and_then(|value| value.parse().ok());
     match number(SEED) {
@@ -63,7 +64,7 @@ pub fn seeds(usual: u64) -> Range<u64> {
     }
 }
 
-/// An environment with this disk and clock, and randomness from `seed`.
+/// Builds an environment with this disk and clock, and with randomness from `seed`.
 pub fn environment(seed: u64, disk: &SimDisk, clock: &SimClock) -> Environment {
     Environment {
         clock: Arc::new(clock.clone()),
@@ -81,12 +82,12 @@ struct Time {
     next: u64,
 }
 
-/// A clock that stands still until [`SimClock::advance`]. Cheap to clone.
+/// A clock that moves only through [`SimClock::advance`]. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct SimClock(Arc<Mutex<Time>>);
 
 impl SimClock {
-    /// Lets time pass; wakes who slept until then.
+    /// Advances the time and wakes the sleepers that are due.
     pub fn advance(&self, by: Duration) {
         let mut time = self.0.lock();
         time.now += by;
@@ -97,7 +98,7 @@ impl SimClock {
         due.into_values().flatten().for_each(Waker::wake);
     }
 
-    /// Moves the wall clock, and only it.
+    /// Shifts the wall clock without affecting the monotonic clock.
     pub fn jump(&self, milliseconds: i64) {
         self.0.lock().jumped += milliseconds;
     }
@@ -147,11 +148,10 @@ impl Drop for Sleeper {
     }
 }
 
-/// Randomness from a seed.
+/// A seeded random generator.
 pub struct SimRandom(Mutex<ChaCha12Rng>);
 
 impl SimRandom {
-    /// The sequence of `seed`.
     pub fn new(seed: u64) -> Self {
         Self(Mutex::new(ChaCha12Rng::seed_from_u64(seed)))
     }
@@ -163,12 +163,12 @@ impl Random for SimRandom {
     }
 }
 
-/// A real thread: whoever uses it leaves the simulation.
+/// Spawns a real thread, which is outside the simulation's control.
 fn real_thread(name: &str, body: Box<dyn FnOnce() + Send>) -> io::Result<()> {
     std::thread::Builder::new().name(name.to_owned()).spawn(body).map(drop)
 }
 
-/// Runs everything as tasks of the current runtime, workers too.
+/// Runs everything, including workers, as tasks of the current runtime.
 pub struct SimSpawner;
 
 impl Spawner for SimSpawner {

@@ -1,5 +1,5 @@
-//! SQLite as the home of a state machine: one writer connection for `apply`, a small fixed pool of
-//! readers. WAL, `synchronous=NORMAL`; the log is the durability.
+//! SQLite storage for a state machine: one writer connection for `apply`, and a small fixed pool of
+//! readers. It uses WAL mode with `synchronous=NORMAL`, because the Raft log provides durability.
 
 use std::{
     fs,
@@ -21,20 +21,22 @@ pub use check::check;
 use held::Held;
 pub use readers::Readers;
 
-/// One step of the schema. Steps run in order, each once, inside one transaction. The number of steps that ran is kept in
-/// `PRAGMA user_version`, the number that a program must know to go on with the database in `PRAGMA application_id`.
+/// One schema migration step. Steps run in order, once each, in one transaction.
+/// `PRAGMA user_version` stores the number of steps that have run, and `PRAGMA application_id` the
+/// number that a release must know to use the database.
 #[derive(Clone, Copy, Debug)]
 pub enum Migration {
-    /// A program that does not know this step can go on with the database, and what it writes is right for one that does: columns
-    /// have defaults, what is derived is kept by triggers. The step runs once, also if an older program writes in between.
+    /// A release that does not know this step can still use the database, and its writes are valid
+    /// for releases that do: new columns have defaults, and triggers maintain derived data. The
+    /// step runs only once, even if an earlier release writes in between.
     Adds(&'static str),
-    /// Only programs that know this step can use the database. The release before must know it already, or an update could not be
-    /// taken back.
+    /// Only releases that know this step can use the database. The preceding release must already
+    /// know it, or an upgrade could not be rolled back.
     Changes(&'static str),
 }
 
 impl Migration {
-    /// The statements.
+    /// Returns the SQL statements of the step.
     pub fn sql(&self) -> &'static str {
         match self {
             Self::Adds(sql) | Self::Changes(sql) => sql,
@@ -42,16 +44,16 @@ impl Migration {
     }
 }
 
-/// Prepared statements that each connection keeps.
+/// The number of prepared statements that each connection caches.
 const STATEMENT_CACHE: usize = 128;
 /// How long a connection waits for a lock that another one holds.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Pages after which SQLite itself moves the WAL into the database, should no checkpoint come. Keeps
-/// the WAL below about 64 MiB.
+/// The number of pages after which SQLite checkpoints the WAL by itself if no explicit checkpoint
+/// occurs. This keeps the WAL below about 64 MiB.
 const WAL_PAGES: u32 = 16_384;
-/// Bytes of the database that are read through a memory map.
+/// The number of bytes of the database that are read through a memory map.
 const MMAP_BYTES: u64 = 128 << 20;
-/// The table that holds [`Applied`]. One row.
+/// The single-row table that holds [`AppliedPosition`].
 const APPLIED_TABLE: &str = "CREATE TABLE IF NOT EXISTS cluster_applied (
     one INTEGER PRIMARY KEY CHECK (one = 1), position INTEGER NOT NULL, opaque BLOB NOT NULL
 ) STRICT";
@@ -61,7 +63,7 @@ pub struct Database {
     connection: Connection,
     path: PathBuf,
     migrations: Vec<Migration>,
-    /// Last: it outlives the connection.
+    /// This field is declared last, so that it is dropped after the connection.
     file: Held,
 }
 
@@ -81,17 +83,17 @@ impl Database {
         Ok(Self { connection, path, migrations, file })
     }
 
-    /// The writer connection.
+    /// Returns the writer connection.
     pub fn connection(&mut self) -> &mut Connection {
         &mut self.connection
     }
 
-    /// The database file.
+    /// Returns the path of the database file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// How far the state machine has come.
+    /// Returns the applied position, or `None` if the database is new.
     pub fn applied(&self) -> Result<Option<Applied>, MachineError> {
         let mut statement = self
             .connection
@@ -102,7 +104,7 @@ impl Database {
         Ok(row.optional()?)
     }
 
-    /// Writes `applied` inside the transaction that holds the effect.
+    /// Stores `applied` in the transaction that holds the effects of the commands.
     pub fn set_applied(
         transaction: &Transaction<'_>,
         applied: &Applied,
@@ -117,8 +119,8 @@ impl Database {
 
     /// Checkpoints the WAL and syncs the database file.
     pub fn checkpoint(&mut self) -> Result<(), MachineError> {
-        // A reader with an old snapshot may keep the WAL from being emptied ("busy"). That is no
-        // harm: what counts is that both files are on disk, the next checkpoint empties it.
+        // A reader with an old snapshot may keep the WAL from being truncated ("busy"). That is
+        // harmless as long as both files are on disk; the next checkpoint truncates it.
         self.connection.busy_timeout(Duration::from_millis(50))?;
         let outcome = self.connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()));
         self.connection.busy_timeout(BUSY_TIMEOUT)?;
@@ -133,13 +135,14 @@ impl Database {
         sync_parent(&self.path)
     }
 
-    /// Steps of the schema that this program knows, and that one must know to take a copy from it.
+    /// Returns how many migration steps this release knows, and how many a release must know to use
+    /// its snapshots.
     pub fn schema(&self) -> Schema {
         Schema { known: self.migrations.len() as u32, needed: needed(&self.migrations) }
     }
 
-    /// What writes a complete copy of the present content to the new file `to`, durable when it returns. It reads through a
-    /// connection of its own, which goes on seeing what is there now.
+    /// Returns a job that durably writes a snapshot of the current content to the new file `to`.
+    /// The job reads through its own connection, which keeps seeing the content as of this call.
     pub fn snapshot(&mut self, to: &Path) -> Result<CopyWork, MachineError> {
         if to.exists() {
             return Err(MachineError::Storage(format!("{} exists already", file_name(to))));
@@ -148,7 +151,7 @@ impl Database {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let now = Connection::open_with_flags(&self.path, flags)?;
         prepare(&now)?;
-        // the first look is what fixes the view
+        // The first read fixes the transaction's snapshot.
         now.execute_batch("BEGIN")?;
         schema_version(&now)?;
         Ok(Box::new(move || {
@@ -161,9 +164,10 @@ impl Database {
         }))
     }
 
-    /// Replaces the whole content by that of the database file `from`, in one step. Readers that were
-    /// opened before see the new content. A copy of an older program is brought up to date first, in its
-    /// own file; one of a newer program is refused if it [changes](Migration::Changes) what this one knows.
+    /// Atomically replaces the whole content with that of the database file `from`. Existing
+    /// readers see the new content. A snapshot from an earlier release is first migrated in its own
+    /// file. A snapshot from a newer release is refused if it has an unknown
+    /// [breaking](Migration::Breaking) step.
     pub fn install(&mut self, from: &Path) -> Result<(), MachineError> {
         let mut source = Connection::open_with_flags(from, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
         let sound: String = source.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
@@ -172,18 +176,19 @@ impl Database {
         }
         migrate(&mut source, &self.migrations)?;
         self.connection.flush_prepared_statement_cache();
-        // One step is one transaction: a crash leaves the old content or the new.
+        // A single backup step is one transaction, so a crash leaves either the old or the new
+        // content.
         Backup::new(&source, &mut self.connection)?.step(-1)?;
         self.checkpoint()
     }
 }
 
-/// Settings that every connection needs, writer and reader.
+/// Applies the settings that both writer and reader connections need.
 fn prepare(connection: &Connection) -> Result<(), MachineError> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
     connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE);
     connection.pragma_update(None, "synchronous", "NORMAL")?;
-    // a checkpoint is made when one is due, not by whoever closes last: see `Group::end`
+    // Checkpoints run when they are due, not when the last connection closes. See `Group::stop`.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     connection.pragma_update(None, "foreign_keys", true)?;
     connection.pragma_update(None, "trusted_schema", false)?;
@@ -196,7 +201,7 @@ fn schema_version(connection: &Connection) -> Result<u32, MachineError> {
     Ok(connection.query_row("PRAGMA user_version", [], |row| row.get(0))?)
 }
 
-/// The steps up to the last one that changes what was there.
+/// Returns the number of steps up to and including the last breaking one.
 fn needed(migrations: &[Migration]) -> u32 {
     let last = migrations.iter().rposition(|step| matches!(step, Migration::Changes(_)));
     last.map_or(0, |index| index as u32 + 1)
@@ -234,7 +239,8 @@ fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Waits until the file is on disk; a file that does not exist needs nothing. Not for a database that is open: see [`held`].
+/// Syncs a file, and ignores a missing one. It must not be used for an open database; see
+/// [`file_handle`].
 fn sync(path: &Path) -> Result<(), MachineError> {
     match fs::File::open(path) {
         Ok(file) => Ok(file.sync_all()?),

@@ -1,4 +1,5 @@
-//! What both doors of the port for nodes, that for members and that for new ones, have of TLS 1.3.
+//! TLS 1.3 helpers shared by the two protocols on the node port: links between members, and
+//! joining.
 
 use std::io;
 
@@ -9,16 +10,16 @@ use rustls::{
 
 use crate::{NodeId, authority::Problem};
 
-/// Application protocol of links (RFC 7301).
+/// The ALPN protocol of links (RFC 7301).
 pub(crate) const NODE: &[u8] = b"posthouse-node/1";
-/// Application protocol of joining.
+/// The ALPN protocol of joining.
 pub(crate) const JOIN: &[u8] = b"posthouse-join/1";
 
 pub(crate) fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
-/// Why a certificate is not believed.
+/// The reason why a peer's certificate is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Verdict {
     #[error("{0}")]
@@ -34,7 +35,7 @@ pub(crate) enum Verdict {
 }
 
 impl From<Verdict> for Error {
-    /// Which alert the other side gets (RFC 8446 §6.2).
+    /// Determines the alert that the peer receives (RFC 8446 §6.2).
     fn from(verdict: Verdict) -> Self {
         use rustls::CertificateError::{
             ApplicationVerificationFailure, BadEncoding, Expired, NotValidYet, Revoked,
@@ -51,7 +52,7 @@ impl From<Verdict> for Error {
     }
 }
 
-/// Checks the signature of a handshake; RFC 8446 §4.4.3.
+/// Verifies a handshake signature (RFC 8446 §4.4.3).
 pub(crate) fn signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
@@ -61,17 +62,17 @@ pub(crate) fn signature(
     rustls::crypto::verify_tls13_signature(message, certificate, signature, &algorithms)
 }
 
-/// Signatures that nodes use.
+/// Returns the signature schemes that nodes use.
 pub(crate) fn schemes() -> Vec<SignatureScheme> {
     vec![SignatureScheme::ED25519]
 }
 
-/// There is no TLS 1.2 here.
+/// Fails, because TLS 1.2 is not supported.
 pub(crate) fn no_older_tls() -> Result<HandshakeSignatureValid, Error> {
     Err(Error::PeerIncompatible(rustls::PeerIncompatible::ServerDoesNotSupportTls12Or13))
 }
 
-/// The alert that the other side sent, when an error is one.
+/// Returns the alert that the peer sent, if the error is one.
 pub(crate) fn alert(error: &io::Error) -> Option<AlertDescription> {
     match error.get_ref()?.downcast_ref::<Error>()? {
         Error::AlertReceived(alert) => Some(*alert),
@@ -79,7 +80,7 @@ pub(crate) fn alert(error: &io::Error) -> Option<AlertDescription> {
     }
 }
 
-/// What an error means for the administrator.
+/// Describes an error for the administrator.
 pub(crate) fn explain(error: &io::Error) -> String {
     let text = match alert(error) {
         Some(AlertDescription::CertificateRevoked) => "this node was removed from the cluster",

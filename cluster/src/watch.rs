@@ -1,5 +1,5 @@
-//! A value that many wait for. As tokio's `watch`, except that waiters are woken in the order in which
-//! they came: tokio spreads them by a random number, and then one seed would not be one history.
+//! A watch channel like tokio's, except that waiters are woken in arrival order. tokio distributes
+//! its waiters randomly, which would make simulation runs irreproducible.
 
 use std::{
     fmt,
@@ -18,22 +18,22 @@ use tokio::sync::Notify;
 
 struct Shared<T> {
     value: RwLock<T>,
-    /// Changed only while `value` is locked for writing.
+    /// Changes only while `value` is locked for writing.
     version: AtomicU64,
     senders: AtomicUsize,
     receivers: AtomicUsize,
     changed: Notify,
 }
 
-/// All senders are gone.
+/// All senders have been dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("nobody will send anything any more")]
 pub struct Closed;
 
-/// Sets the value. Cheap to clone.
+/// The sending half. Cheap to clone.
 pub struct Sender<T>(Arc<Shared<T>>);
 
-/// Sees the value. Cheap to clone; the clone has seen what the original has seen.
+/// The receiving half. Cheap to clone; a clone starts at the version that the original has seen.
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
     seen: u64,
@@ -60,7 +60,7 @@ impl<T> Shared<T> {
 }
 
 impl<T> Sender<T> {
-    /// Nobody watches yet.
+    /// Creates a channel without receivers.
     pub fn new(value: T) -> Self {
         Self(Arc::new(Shared {
             value: RwLock::new(value),
@@ -71,12 +71,12 @@ impl<T> Sender<T> {
         }))
     }
 
-    /// Who watches from now on has seen the value that there is.
+    /// Creates a receiver for which the current value counts as seen.
     pub fn subscribe(&self) -> Receiver<T> {
         self.0.receiver(self.0.version.load(Ordering::SeqCst))
     }
 
-    /// Changes the value; who watches is told if `modify` says that it did.
+    /// Modifies the value, and notifies the receivers if `modify` returns `true`.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         self.0.modify(|value| {
             let modified = modify(value);
@@ -84,36 +84,36 @@ impl<T> Sender<T> {
         })
     }
 
-    /// The value, locked: not across an await.
+    /// Locks and returns the value. The guard must not be held across an await.
     pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
         self.0.value.read_recursive()
     }
 
-    /// Sets the value, whether somebody watches or not.
+    /// Replaces the value, even if there are no receivers.
     pub fn send_replace(&self, value: T) -> T {
         self.0.modify(|there| (true, std::mem::replace(there, value)))
     }
 }
 
 impl<T> Receiver<T> {
-    /// The value, locked: not across an await.
+    /// Locks and returns the value. The guard must not be held across an await.
     pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
         self.shared.value.read_recursive()
     }
 
-    /// As [`Self::borrow`], and [`Self::changed`] waits for a later one.
+    /// Like [`Self::borrow`], but also marks the value as seen.
     pub fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
         let value = self.shared.value.read_recursive();
         self.seen = self.shared.version.load(Ordering::SeqCst);
         value
     }
 
-    /// From now on [`Self::changed`] waits for another value than the one that there is.
+    /// Marks the current value as seen, so that [`Self::changed`] waits for a later one.
     pub fn mark_unchanged(&mut self) {
         self.seen = self.shared.version.load(Ordering::SeqCst);
     }
 
-    /// Returns when the value is as wanted, at once if it is now.
+    /// Waits until the value satisfies `wanted`. Returns immediately if it already does.
     pub async fn wait_for(&mut self, mut wanted: impl FnMut(&T) -> bool) -> Result<(), Closed> {
         while !wanted(&self.borrow_and_update()) {
             self.changed().await?;
@@ -121,12 +121,12 @@ impl<T> Receiver<T> {
         Ok(())
     }
 
-    /// Returns when there is a value that was not seen yet, which then is.
+    /// Waits for an unseen value, and marks it as seen.
     pub async fn changed(&mut self) -> Result<(), Closed> {
         let shared = self.shared.clone();
         loop {
             let mut changed = std::pin::pin!(shared.changed.notified());
-            // from here on no change is missed
+            // No notification can be missed after this point.
             changed.as_mut().enable();
             let version = shared.version.load(Ordering::SeqCst);
             if version != self.seen {
@@ -186,7 +186,7 @@ impl<T> Drop for Receiver<T> {
     }
 }
 
-/// For openraft.
+/// Adapts this channel to openraft.
 pub(crate) struct FairWatch;
 
 impl Watch for FairWatch {

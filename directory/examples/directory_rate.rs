@@ -1,5 +1,5 @@
-//! How fast the index is with many people: `cargo run --release -p posthouse-directory --example directory_rate
-//! [PEOPLE]`.
+//! Benchmarks the index with many accounts: `cargo run --release -p posthouse-directory --example
+//! directory_rate [PEOPLE]`.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use posthouse_directory::{
     Listing, Origin, Person, PersonQuery, State, User, fresh_id,
 };
 
-/// Accounts of one command.
+/// The number of accounts per command.
 const BATCH: usize = 1_000;
 const FIRST: [&str; 10] =
     ["Anna", "Bob", "Carla", "Dieter", "Emine", "Farid", "Greta", "Hugo", "Ines", "Jürgen"];
@@ -44,7 +44,7 @@ fn person(domain: DomainId, number: usize) -> Account {
     }
 }
 
-/// Median of some runs.
+/// Returns the median duration of 21 runs, and the result of the last run.
 fn measured(mut run: impl FnMut() -> usize) -> (Duration, usize) {
     let mut times = Vec::new();
     let mut found = 0;

@@ -8,85 +8,88 @@ use uuid::Uuid;
 
 use crate::Person;
 
-/// An account: user, group or alias. Never used twice; the mailbox of a user has the same id.
+/// The id of an account of any kind. An id is never reused. A user's mailbox has the same id as the
+/// user.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct AccountId(pub Uuid);
 
-/// A mail domain.
+/// The id of a mail domain.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct DomainId(pub Uuid);
 
-/// An external directory.
+/// The id of a source, that is, an external directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SourceId(pub Uuid);
 
-/// A store of the cluster: number of its group.
+/// The id of a store, which is the number of its Raft group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StoreId(pub u64);
 
 /// A mail domain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Domain {
-    /// Its id.
     pub id: DomainId,
-    /// Its name, lower case, A-labels.
+    /// The domain name, in lower-case A-labels.
     pub name: String,
-    /// Other names for the same domain (domain aliases, and its names before a rename).
+    /// Domain aliases, including the names that the domain had before a rename.
     pub aliases: Vec<String>,
-    /// Whether this is the primary domain: names without a domain belong here. Exactly one is.
+    /// Whether this is the primary domain, to which unqualified names belong. Exactly one domain is
+    /// primary.
     pub primary: bool,
-    /// Description for administrators.
+    /// A description for administrators.
     pub description: String,
 }
 
-/// Where an account comes from.
+/// The origin of an account: local, or mapped from an external directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
-    /// It lives only here.
+    /// The account exists only in this cluster.
     Local,
-    /// It is mapped from a source.
+    /// The account is mapped from a source.
     Mapped {
-        /// Which.
         source: SourceId,
-        /// objectGUID or its like, as bytes: what the account is known by for ever.
+        /// The entry's immutable identifier in the source, such as `objectGUID`.
         key: Vec<u8>,
-        /// Distinguished name at the last reading; only for display and for binding.
+        /// The distinguished name as of the last sync. It is used only for display and for LDAP
+        /// binds.
         dn: String,
     },
 }
 
-/// Whether an account may be used.
+/// Whether an account is enabled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
-    /// It may.
     #[default]
     Enabled,
-    /// It may not sign on; mail is still delivered. The text is the cause (`disabled by administrator`, `disabled
-    /// in the directory`, `no longer in the directory`).
+    /// The account cannot log in, but mail is still delivered. The string is the reason, such as
+    /// `disabled by administrator`, `disabled in the directory` or `no longer in the directory`.
     Disabled(String),
 }
 
 impl State {
-    /// Cause of a mapped account that is disabled in the directory.
+    /// The reason for a mapped account that is disabled in its source.
     pub const DISABLED_THERE: &str = "disabled in the directory";
-    /// Cause of a mapped account that the directory no longer has.
+    /// The reason for a mapped account that has been removed from its source.
     pub const GONE_THERE: &str = "no longer in the directory";
-    /// Cause of a mapped account that the administrator has not chosen, or no longer.
+    /// The reason for a mapped account that the administrator has not selected, or has deselected.
     pub const NOT_CHOSEN: &str = "not chosen from the directory";
-    /// Cause of a shared mailbox, `info@`. Its mail is delivered and the address book has it. From level 8 on.
+    /// The reason for a shared mailbox, such as `info@`. It receives mail and appears in the
+    /// address book. Requires level 8.
     pub const SHARED: &str = "a shared mailbox: nobody signs on as it";
-    /// Cause of a mailbox whose owner has an account in another domain. Its mail is delivered and the address book has it. From level 8 on.
+    /// The reason for a linked mailbox, whose owner has an account in another domain. It receives
+    /// mail and appears in the address book. Requires level 8.
     pub const LINKED: &str = "its owner signs on with an account of another domain";
 
-    /// Cause of the account whose mailbox has the public folders of its domain. From level 10 on.
+    /// The reason for the account whose mailbox holds the public folders of its domain. Requires
+    /// level 10.
     pub const PUBLIC: &str = "the public folders of its domain: nobody signs on as it";
 
-    /// Whether somebody decided here that the account may not be used: neither its source did that, nor one of these problems, which
-    /// are those that keep it from having all that its source says.
+    /// Returns whether the account was disabled by a local decision, rather than by its source or
+    /// by one of the sync conflicts in `problems`.
     pub fn is_decided_here(&self, problems: &[String]) -> bool {
         let by_source =
             [Self::DISABLED_THERE, Self::GONE_THERE, Self::NOT_CHOSEN, Self::SHARED, Self::LINKED];
@@ -98,7 +101,8 @@ impl State {
         }
     }
 
-    /// Whether mail is for it as ever and the address book has it, though perhaps nobody signs on as it.
+    /// Returns whether the account receives mail normally and appears in the address book. This
+    /// includes shared and linked mailboxes, which cannot log in.
     pub fn is_in_use(&self) -> bool {
         match self {
             Self::Enabled => true,
@@ -107,24 +111,24 @@ impl State {
     }
 }
 
-/// What an account may administer. Ordered by strength.
+/// The administrative rights of an account, ordered from weakest to strongest.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum Rights {
-    /// Nothing.
+    /// No administrative rights.
     #[default]
     None,
-    /// Accounts of the own domain.
+    /// Administration of the accounts in the account's own domain.
     OwnDomain,
-    /// Everything, reading only.
+    /// Read-only access to everything.
     ReadOnly,
-    /// Everything.
+    /// Full access to everything.
     Full,
 }
 
-/// How a local user's password is verified, or a secret derived for it. Never leaves the directory in
-/// an API answer or a log line.
+/// A local user's password verifier, or a secret derived from the password. It never appears in an
+/// API response or in a log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordVerifier(pub String);
 
@@ -134,47 +138,47 @@ impl std::fmt::Debug for PasswordVerifier {
     }
 }
 
-/// What an account is.
+/// The kind of an account, with the data specific to that kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// Somebody with a mailbox.
+    /// A person with a mailbox.
     User(User),
-    /// Somebody without a mailbox who is only shown in the address book.
+    /// A person without a mailbox who only appears in the address book.
     Contact(Person),
-    /// Many.
     Group(GroupInfo),
-    /// A pattern that stands for others.
+    /// A name or wildcard pattern that expands to other addresses.
     Alias(AliasInfo),
-    /// A room or a thing that can be booked. Level 4.
+    /// A bookable room or piece of equipment. Requires level 4.
     Resource(ResourceInfo),
 }
 
-/// A user's part of an account.
+/// The user-specific data of an account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
-    /// Person.
     pub person: Person,
-    /// Kerberos principals `user@REALM`, realm upper case, that are this user.
+    /// The user's Kerberos principals, as `user@REALM` with the realm in upper case.
     pub principals: Vec<String>,
-    /// `DOMAIN\name`, userPrincipalName and other names that this user may sign on with, lower case.
+    /// Additional login names in lower case, such as `DOMAIN\name` and the userPrincipalName.
     pub login_names: Vec<String>,
-    /// For local users.
+    /// The password verifier of a local user.
     pub password: Option<PasswordVerifier>,
-    /// When a mapped account expires.
+    /// The expiry time of a mapped account.
     pub expires: Option<Timestamp>,
-    /// Own rights; the effective right is the strongest of own and those of groups.
+    /// The rights assigned directly. The effective rights are the strongest of these and the rights
+    /// of the user's groups.
     pub rights: Rights,
-    /// Largest sum of item sizes in bytes.
+    /// The maximum total size of all items, in bytes.
     pub quota_bytes: Option<u64>,
-    /// Largest number of items.
+    /// The maximum number of items.
     pub quota_items: Option<u64>,
-    /// Where the mailbox is.
+    /// The store that holds the mailbox.
     pub store: Option<StoreId>,
 }
 
 impl User {
-    /// [`User::quota_bytes`] of those whose mailbox has no limit, whatever the default is. Programs before level 7 take 0 for a mailbox that
-    /// is always full.
+    /// The [`User::quota_bytes`] value of a mailbox that is unlimited regardless of the default.
+    /// Zero cannot be used for this, because releases before level 7 treat it as a mailbox that is
+    /// always full.
     pub const UNLIMITED: u64 = i64::MAX as u64;
 
     /// See [`crate::Directory::quota`].
@@ -184,17 +188,17 @@ impl User {
     }
 }
 
-/// A group's part of an account.
+/// The group-specific data of an account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupInfo {
-    /// Members: users, groups, contacts.
+    /// The members, which can be users, groups and contacts.
     pub members: Vec<AccountId>,
-    /// Rights that members get.
+    /// The rights that the group grants to its members.
     pub rights: Rights,
 }
 
 impl GroupInfo {
-    /// Takes members out and puts others in.
+    /// Removes the members in `remove`, then adds those in `add`.
     pub fn edit(&mut self, add: &[AccountId], remove: &[AccountId]) {
         let remove: BTreeSet<&AccountId> = remove.iter().collect();
         self.members.retain(|member| !remove.contains(member));
@@ -202,84 +206,77 @@ impl GroupInfo {
     }
 }
 
-/// An alias' part of an account.
+/// The alias-specific data of an account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AliasInfo {
-    /// Targets: full addresses, local or not; or names in the alias' own domain.
+    /// The targets: full addresses, local or external, or names in the domain of the alias.
     pub targets: Vec<String>,
 }
 
-/// What a resource is.
+/// The type of a bookable resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ResourceKind {
-    /// A room.
     #[default]
     Room,
-    /// Anything else: a car, a projector.
+    /// Any resource other than a room, such as a car or a projector.
     Equipment,
 }
 
-/// A resource's part of an account.
+/// The resource-specific data of an account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceInfo {
-    /// What it is.
     pub kind: ResourceKind,
-    /// How many people a room holds.
+    /// The number of people that a room holds.
     pub capacity: Option<u32>,
-    /// Where it is.
+    /// The location of the resource.
     pub place: String,
-    /// Users and groups who look after it: they get the mail for it. Without any, it takes no mail.
+    /// The users and groups that manage the resource and receive its mail. A resource without
+    /// managers accepts no mail.
     pub managers: Vec<AccountId>,
 }
 
 /// A user, group, contact, alias or resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
-    /// Its id.
     pub id: AccountId,
-    /// Its domain.
     pub domain: DomainId,
-    /// Its name in the domain: login name of a user, name of a group, pattern of an alias (`sales`, `info*`, `*`).
-    /// Lower case.
+    /// The lower-case name within the domain: a user's login name, a group's name, or an alias
+    /// pattern (`sales`, `info*`, `*`).
     pub name: String,
-    /// How it is shown.
     pub display_name: String,
-    /// Local parts in the domain, or full addresses in any domain of ours, by which it gets mail besides
-    /// `name@domain` (users; groups have only these). The first full or partial one is the one that is shown.
+    /// The addresses at which the account receives mail in addition to a user's `name@domain`.
+    /// Groups have only these. Each is a local part in the account's domain or a full address in
+    /// any local domain. The first one is the primary address.
     pub addresses: Vec<String>,
-    /// Where it comes from.
     pub origin: Origin,
-    /// Whether it may be used.
     pub state: State,
-    /// Whether the address book shows it.
+    /// Whether the account is listed in the address book.
     pub published: bool,
-    /// Description for administrators.
+    /// A description for administrators.
     pub description: String,
-    /// What it is.
     pub kind: Kind,
-    /// When it was made.
     pub created: Timestamp,
-    /// When it was last changed.
+    /// The time of the last modification.
     pub changed: Timestamp,
 }
 
 impl Account {
-    /// Whether it is a shared mailbox, such as `info@`.
+    /// Returns whether the account is a shared mailbox, such as `info@`.
     pub fn is_shared_mailbox(&self) -> bool {
         matches!(&self.state, State::Disabled(cause) if cause == State::SHARED)
     }
 
-    /// Whether its mailbox has the public folders of its domain.
+    /// Returns whether the account's mailbox holds the public folders of its domain.
     pub fn is_public(&self) -> bool {
         matches!(&self.state, State::Disabled(cause) if cause == State::PUBLIC)
     }
 
-    /// What people call it.
+    /// Returns the display name, or the account name if the display name is empty.
     pub fn shown_name(&self) -> &str {
         if self.display_name.is_empty() { &self.name } else { &self.display_name }
     }
 
-    /// The user's part, if it is a user.
+    /// Returns the user-specific data if the account is a user.
     pub fn user(&self) -> Option<&User> {
         match &self.kind {
             Kind::User(user) => Some(user),

@@ -1,4 +1,4 @@
-//! What the pages for mail look like in a domain, and what its users may do there.
+//! Per-domain webmail branding and user permissions.
 
 use std::sync::Arc;
 
@@ -7,98 +7,101 @@ use uuid::Uuid;
 
 use crate::{Change, Directory, DomainId, Space};
 
-/// What is set for a domain, or for all others. What is missing in a domain's is taken from the general one.
+/// The webmail settings of one domain, or the global ones. A field that a domain leaves unset is
+/// inherited from the global settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Appearance {
-    /// Stands where the product's name would.
+    /// The name that replaces the product name.
     pub name: Option<String>,
-    /// The main colour, `#rrggbb`.
+    /// The main colour, as `#rrggbb`.
     pub colour: Option<String>,
-    /// Names the picture: see [`Directory::logo`].
+    /// The identifier of the logo; see [`Directory::logo`].
     pub logo: Option<String>,
-    /// On the sign-on page and in the menu.
+    /// Links on the login page and in the menu.
     pub links: Option<Vec<Link>>,
-    /// A line on the sign-on page.
+    /// A line of text on the login page.
     pub notice: Option<String>,
-    /// Host names whose sign-on page is this domain's. Never taken from the general one.
+    /// The host names that serve this domain's login page. They are never inherited from the global
+    /// settings.
     pub hosts: Vec<String>,
-    /// Language of those whose browser asks for none that we have.
+    /// The language used when the browser requests no supported language.
     pub language: Option<String>,
-    /// Whether mail is shown in conversations to those who have not chosen.
+    /// Whether conversation view is enabled for users who have not set a preference.
     pub conversations: Option<bool>,
-    /// What users may do.
     pub allow: Allow,
-    /// Largest file that is attached on the pages.
+    /// The maximum size of a file attached in webmail.
     pub max_attachment_bytes: Option<u64>,
-    /// Signature of those who have none, with fields of the directory.
+    /// The signature of users who have none. It can contain placeholders for directory fields.
     pub signature: Option<String>,
-    /// Longest web session, if that is shorter than the setting's.
+    /// The maximum lifetime of a web session. It applies only if it is shorter than the
+    /// cluster-wide setting.
     pub session_seconds: Option<u64>,
-    /// Longest time without a key or a click, if that is shorter than the setting's.
+    /// The idle timeout of a web session. It applies only if it is shorter than the cluster-wide
+    /// setting.
     pub idle_seconds: Option<u64>,
 }
 
-/// A link to the help desk, the imprint and the like.
+/// A link to the help desk, a legal notice or a similar page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Link {
-    /// What is shown.
     pub label: String,
-    /// Where it leads.
     pub url: String,
 }
 
-/// What users may do; what nobody has decided is allowed.
+/// The features that users may use. A feature that is not set is allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Allow {
-    /// Sort their mail by rules.
+    /// Filtering mail with rules.
     pub rules: Option<bool>,
-    /// Let rules send mail on to other servers.
+    /// Forwarding mail to external servers with rules.
     pub forward_outside: Option<bool>,
-    /// See pictures that mail names at other servers.
+    /// Loading remote images in messages.
     pub remote_pictures: Option<bool>,
-    /// Keep mail in the browser.
+    /// Storing mail in the browser for offline use.
     pub offline: Option<bool>,
 }
 
 impl Allow {
-    /// Whether users may sort their mail by rules.
+    /// Returns whether users may filter their mail with rules.
     pub fn rules(self) -> bool {
         self.rules.unwrap_or(true)
     }
 
-    /// Whether their rules may send mail on to other servers.
+    /// Returns whether rules may forward mail to external servers.
     pub fn forward_outside(self) -> bool {
         self.forward_outside.unwrap_or(true)
     }
 
-    /// Whether they may see pictures of other servers, as far as the domain is concerned: there is a setting, too.
+    /// Returns whether the domain allows remote images. A cluster-wide setting must allow them too.
     pub fn remote_pictures(self) -> bool {
         self.remote_pictures.unwrap_or(true)
     }
 
-    /// Whether their browsers may keep mail.
+    /// Returns whether browsers may store mail for offline use.
     pub fn offline(self) -> bool {
         self.offline.unwrap_or(true)
     }
 }
 
 impl Appearance {
-    /// The change that sets it for a domain, or for all others.
+    /// Returns the change that stores these settings for `domain`, or globally for `None`.
     pub fn set(&self, domain: Option<DomainId>) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
         Change::PutDocument { space: Space::Appearance, key: key(domain), value }
     }
 
-    /// The change that keeps the picture, as a text. It is a document of its own: the other is read for each request.
+    /// Returns the change that stores the logo as text. The logo is a separate document because the
+    /// main document is read on every request.
     pub fn set_logo(domain: Option<DomainId>, picture: Option<&str>) -> Change {
         let value = picture.and_then(|picture| serde_json::to_string(picture).ok());
         Change::PutDocument { space: Space::Appearance, key: logo_key(domain), value }
     }
 
-    /// What holds in a domain, from the documents of [`Space::Appearance`] by their keys.
+    /// Returns the effective settings of `domain`. `document` looks up a document of
+    /// [`DocumentSpace::Appearance`] by key.
     pub fn of(domain: DomainId, document: impl Fn(&[u8]) -> Option<Arc<str>>) -> Self {
         let [own, general] = [Some(domain), None].map(|whose| Self::read(document(&key(whose))));
         own.or(general)
@@ -141,17 +144,19 @@ fn logo_key(domain: Option<DomainId>) -> Vec<u8> {
 }
 
 impl Directory {
-    /// What holds for the users of a domain.
+    /// Returns the effective settings for the users of a domain.
     pub fn appearance(&self, domain: DomainId) -> Appearance {
         Appearance::of(domain, |key| self.document(Space::Appearance, key))
     }
 
-    /// What is set for a domain, or for all others.
+    /// Returns the settings configured for `domain`, or the global ones for `None`, without
+    /// inheritance.
     pub fn appearance_set(&self, domain: Option<DomainId>) -> Appearance {
         Appearance::read(self.document(Space::Appearance, &key(domain)))
     }
 
-    /// Whose set appearance is one that has `word` in it and is `wanted`: a domain's, or the general one.
+    /// Finds the first configured appearance whose JSON contains `needle` and that satisfies
+    /// `predicate`. Returns its domain, or `Some(None)` for the global one.
     pub fn appearance_with(
         &self,
         word: &str,
@@ -164,7 +169,7 @@ impl Directory {
         })
     }
 
-    /// The picture that was set for a domain, or for all others.
+    /// Returns the logo configured for `domain`, or the global one for `None`.
     pub fn logo(&self, domain: Option<DomainId>) -> Option<String> {
         serde_json::from_str(&self.document(Space::Appearance, &logo_key(domain))?).ok()
     }

@@ -1,8 +1,7 @@
-//! Audit lines in words, without secrets.
+//! Formats the text of audit entries, which never contains secrets.
 
 use crate::{Account, Kind, Rights, State};
 
-/// What an account is, as a word.
 pub(crate) fn kind(account: &Account) -> &'static str {
     match account.kind {
         Kind::User(_) => "user",
@@ -13,7 +12,6 @@ pub(crate) fn kind(account: &Account) -> &'static str {
     }
 }
 
-/// Rights in words.
 fn rights(rights: Rights) -> &'static str {
     match rights {
         Rights::None => "none",
@@ -36,7 +34,8 @@ fn changed<T: PartialEq>(out: &mut Vec<String>, what: &str, a: &T, b: &T) {
     }
 }
 
-/// What differs between an account before and after: values where they are short and matter, else only what.
+/// Describes how account `b` differs from `a`. Short, significant values are included; other fields
+/// are only named.
 pub(crate) fn differences(a: &Account, b: &Account) -> String {
     let mut out = Vec::new();
     if a.name != b.name {
@@ -85,7 +84,7 @@ pub(crate) fn differences(a: &Account, b: &Account) -> String {
     out.join(", ")
 }
 
-/// The first few of a list.
+/// Joins the first few items and states how many were omitted.
 pub(crate) fn list(items: &[impl AsRef<str>]) -> String {
     const SHOWN: usize = 10;
     let shown: Vec<&str> = items.iter().take(SHOWN).map(AsRef::as_ref).collect();

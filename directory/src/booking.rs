@@ -1,23 +1,26 @@
-//! The terms on which a room or thing is booked.
+//! Booking policies of rooms and equipment.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Change, Directory, Space};
 
-/// How a room answers. Kept beside the account, so that what accounts are on the wire stays.
+/// The policy by which a resource responds to booking requests. It is stored as a separate document
+/// so that the wire format of accounts does not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Booking {
-    /// Days from now on within which a booking must begin; `None`: the usual number.
+    /// The number of days from now within which a booking must start. `None` selects the default.
     pub window_days: Option<u32>,
-    /// Only these users, and members of these groups, book it; `None`: all colleagues. Those who look after it always may.
+    /// The users and groups that may book the resource. `None` allows all internal users. Managers
+    /// may always book it.
     pub bookers: Option<Vec<AccountId>>,
-    /// What others ask for, and what lies further ahead, is not declined: those who look after the room decide.
+    /// Whether requests from other users or beyond the booking window go to the managers for
+    /// approval instead of being declined.
     pub ask_managers: bool,
 }
 
 impl Booking {
-    /// The change that writes it down. From [`crate::Share::LEVEL`] on.
+    /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
         Change::PutDocument { space: Space::Booking, key: room.0.as_bytes().to_vec(), value }
@@ -25,12 +28,11 @@ impl Booking {
 }
 
 impl Directory {
-    /// The terms of a room.
     pub fn booking(&self, room: AccountId) -> Booking {
         self.read(|index| index.booking(room))
     }
 
-    /// Whether a user books a room without asking anybody.
+    /// Returns whether `user` may book `room` without approval.
     pub fn may_book(&self, user: AccountId, room: AccountId) -> bool {
         self.read(|index| index.may_book(&index.selves(user), room))
     }

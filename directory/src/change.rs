@@ -1,5 +1,4 @@
-//! What can be changed in the domain, by whom, and what comes of it. These are the commands of the
-//! domain group.
+//! The commands of the domain group, with their actors, outcomes and errors.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -14,236 +13,193 @@ use crate::{
     settings,
 };
 
-/// Who changes something; goes into the audit log.
+/// The originator of a change, as recorded in the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Actor {
-    /// A signed-on account.
+    /// An authenticated account.
     Account(AccountId),
-    /// The node itself, with the reason (`set-up`, `sync of source X`, `lock-out`).
+    /// The node itself, with a reason such as `set-up`, `sync of source X` or `lock-out`.
     System(String),
 }
 
-/// A proposal: one change with everything that makes it deterministic.
+/// A change together with all inputs needed to apply it deterministically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Idempotency key.
+    /// The idempotency key.
     pub id: u128,
-    /// When.
+    /// The time at which the change was proposed.
     pub at: Timestamp,
-    /// By whom.
     pub actor: Actor,
-    /// What.
     pub change: Change,
 }
 
-/// One change. Put variants create (fresh id) or replace (known id).
+/// A change to the directory. A `Put` variant creates the object if its id is new, and replaces it
+/// otherwise.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Change {
-    /// Several changes, all or none.
+    /// Applies several changes atomically.
     All(Vec<Change>),
-    /// Makes or replaces a domain. A changed name is a rename: the old name stays as an alias.
+    /// Creates or replaces a domain. If the name differs, the domain is renamed and the old name
+    /// becomes an alias.
     PutDomain(Domain),
-    /// Removes a domain without accounts.
+    /// Removes a domain that has no accounts.
     RemoveDomain(DomainId),
-    /// Makes or replaces an account. A changed name of a user is a rename: the mailbox stays and the old
-    /// address stays as one of its addresses. `password: None` keeps the present verifier. The store counts only for a
-    /// new user (`None`: the least loaded one): a mailbox moves by [`Change::PutMove`] and by nothing else.
+    /// Creates or replaces an account. A renamed user keeps the mailbox, and keeps the old address
+    /// as an additional one. `password: None` keeps the current verifier. The store is honoured
+    /// only for a new user, where `None` selects the least loaded store; an existing mailbox moves
+    /// only through [`Change::PutMove`].
     PutAccount(Box<Account>),
-    /// Removes an account. Its mailbox is left to the caller. Refused for the last full administrator.
+    /// Removes an account. The caller is responsible for its mailbox. The last full administrator
+    /// cannot be removed.
     RemoveAccount(AccountId),
     /// Sets a local user's password.
-    SetPassword {
-        /// Whose.
-        account: AccountId,
-        /// New verifier.
-        verifier: PasswordVerifier,
-    },
+    SetPassword { account: AccountId, verifier: PasswordVerifier },
     /// Enables or disables an account.
-    SetState {
-        /// Whose.
-        account: AccountId,
-        /// New state.
-        state: State,
-    },
-    /// Sets own rights. The last full administrator cannot lower himself.
-    SetRights {
-        /// Whose.
-        account: AccountId,
-        /// New rights.
-        rights: Rights,
-    },
+    SetState { account: AccountId, state: State },
+    /// Sets the rights assigned directly to an account. The last full administrator cannot be
+    /// demoted.
+    SetRights { account: AccountId, rights: Rights },
     /// Sets one setting.
     Set(SettingChange),
-    /// Makes or replaces a source.
+    /// Creates or replaces a source.
     PutSource(Box<SourceSpec>),
-    /// Removes a source; its accounts become disabled and stay.
+    /// Removes a source. Its accounts are disabled but not removed.
     RemoveSource(SourceId),
-    /// What a reading of a source brought: accounts to make or bring up to date and accounts that are gone. See
-    /// [`SyncBatch`]. The only change that degrades account by account instead of being refused as a whole.
+    /// Applies the result of a source sync: accounts to create, update or disable. See
+    /// [`SyncBatch`]. This is the only change that degrades individual accounts instead of being
+    /// refused as a whole.
     Sync(Box<SyncBatch>),
-    /// What a sync of a source learned: its progress and, for the administrator, its state.
+    /// Records the progress and status of a source sync.
     SourceProgress {
-        /// Which.
         source: SourceId,
-        /// Cookie or watermark, opaque to the directory.
+        /// A cookie or watermark that is opaque to the directory.
         watermark: Option<Vec<u8>>,
-        /// Last outcome in words; empty when all is well.
+        /// The error text of the last sync, or empty if it succeeded.
         problem: String,
     },
-    /// A node, as level 1 wrote it. Only read from old logs: use [`Change::PutNode`].
+    /// A node in the level 1 format. It is only read from old logs; use [`Change::PutNode`].
     PutNodeV1(NodeInfoV1),
-    /// A store, as level 1 wrote it. Only read from old logs: use [`Change::PutStore`].
+    /// A store in the level 1 format. It is only read from old logs; use [`Change::PutStore`].
     PutStoreV1(StoreInfoV1),
-    /// Puts an encrypted blob (keytab, certificates) under a name; replaced as a whole. See `auth`.
+    /// Stores or replaces an encrypted blob, such as a keytab or certificates. See the `auth`
+    /// crate.
     PutSecret {
-        /// Name, such as `keytab`.
+        /// The name of the secret, such as `keytab`.
         name: String,
-        /// Ciphertext, at most 1 MiB.
+        /// The encrypted value, at most 1 MiB.
         ciphertext: Vec<u8>,
     },
-    /// Replaces a piece of sign-on state (sessions, lock-out, replay cache), opaque to the directory, that expires.
+    /// Stores or removes an ephemeral entry: expiring authentication state (sessions, lockouts, the
+    /// replay cache) that is opaque to the directory.
     PutEphemeral {
-        /// Space, such as `session`.
+        /// The namespace, such as `session`.
         space: String,
-        /// Key within the space.
         key: Vec<u8>,
-        /// Value; `None` removes it.
+        /// The value. `None` removes the entry.
         value: Option<Vec<u8>>,
-        /// When it does not count any more, and may be forgotten: [`Change::ForgetExpired`].
+        /// The time at which the entry becomes invalid and can be purged by
+        /// [`Change::PurgeExpired`].
         expires: Timestamp,
-        /// Refuse with [`ChangeRefusal::Exists`] if the key is there already.
+        /// Whether to fail with [`ChangeRefusedError::Exists`] if the key already exists.
         only_new: bool,
     },
-    /// A line for the audit log without a change (a sign-on as administrator, an export).
+    /// Adds an audit entry without changing anything else, for example for an administrator login
+    /// or an export.
     Audit(String),
 
-    // Level 2. The order is the number on the wire: new ones come last.
-    /// Makes or replaces a node. Never brings back a removed one.
+    // Level 2. A variant's position is its tag on the wire, so new variants must be appended.
+    /// Creates or replaces a node. It never reinstates a removed node.
     PutNode(NodeInfo),
-    /// Makes or replaces a store: home, replicas, how many are wanted.
+    /// Creates or replaces a store, including its home node, replicas and target replica count.
     PutStore(StoreInfo),
-    /// Makes an invitation.
+    /// Creates an invitation.
     PutInvite(Invite),
-    /// Takes an invitation back. One that was used stays used.
+    /// Revokes an invitation that has not been used.
     RevokeInvite(InviteId),
-    /// A node joins by an invitation: it gets its number and a store ([`ChangeOutcome::joined`]). The same
-    /// invitation with the same key gets the same answer again.
+    /// Admits a node with an invitation and assigns it an id and a store
+    /// ([`ChangeOutcome::joined`]). Repeating the join with the same invitation and key returns the
+    /// same result.
     Join(Box<JoinInfo>),
-    /// What a node says of itself when it starts. Refused for a removed one.
+    /// Records the details that a node reports at startup. It is refused for a removed node.
     NodeReport {
-        /// Which.
         id: u64,
-        /// Where its node port is reached: `host:port`.
+        /// The addresses of the node port, as `host:port`.
         links: Vec<String>,
-        /// SHA-256 of its public key; `None` keeps the known one.
+        /// The SHA-256 hash of the node's public key. `None` keeps the current one.
         key: Option<Vec<u8>>,
-        /// Version of its program.
+        /// The node's software version.
         version: String,
-        /// Highest level that its program knows.
+        /// The highest level that the node supports.
         level: u32,
     },
     /// Moves a node to another site.
-    SetSite {
-        /// Which.
-        node: u64,
-        /// The site.
-        site: String,
-    },
-    /// Makes a node active or draining. For removal there is [`Change::RemoveNode`].
-    SetNodeState {
-        /// Which.
-        node: u64,
-        /// New state.
-        state: NodeState,
-    },
-    /// Removes a node for ever: its replicas go, its stores get another home. Refused if a store with mailboxes has no
-    /// replica on another member, unless forced: those mailboxes are lost and begin anew in other stores.
+    SetSite { node: u64, site: String },
+    /// Makes a node active or draining. Use [`Change::RemoveNode`] to remove it.
+    SetNodeState { node: u64, state: NodeState },
+    /// Removes a node permanently, drops its replicas and gives its stores another home node.
+    /// Unless forced, it is refused if a store with mailboxes has no replica on another member. If
+    /// forced, those mailboxes are lost and are recreated in other stores.
     RemoveNode {
-        /// Which.
         id: u64,
-        /// Even if mailboxes are lost.
+        /// Whether to proceed even if mailboxes are lost.
         force: bool,
     },
-    /// Raises the agreed level. Refused while a member does not know it.
+    /// Raises the cluster level. It is refused while any member does not support the new level.
     SetLevel(u32),
-    /// Says where a mailbox is. The mailbox itself is moved by [`Change::PutMove`].
-    SetStore {
-        /// Whose.
-        account: AccountId,
-        /// In which store.
-        store: StoreId,
-    },
-    /// Takes a store out of use: no new mailboxes, and it goes away once it has none.
+    /// Records which store holds a mailbox. The data itself is moved by [`Change::PutMove`].
+    SetStore { account: AccountId, store: StoreId },
+    /// Retires a store. It accepts no new mailboxes and is removed once it is empty.
     RetireStore(StoreId),
-    /// Forgets a retired store without mailboxes. Its number is never used again.
+    /// Removes a retired store that has no mailboxes. Its id is never reused.
     RemoveStore(StoreId),
-    /// Asks for the move of a mailbox to another store.
+    /// Requests a mailbox move to another store.
     PutMove(MailboxMove),
-    /// A move got further. `Done` also says that the mailbox is in the new store from now on.
-    MoveState {
-        /// Which.
-        id: u128,
-        /// New state.
-        state: MoveState,
-    },
-    /// As [`Change::PutAccount`]; a new user's mailbox is made in this site if it has a store.
-    PutAccountIn {
-        /// The account.
-        account: Box<Account>,
-        /// The site.
-        site: String,
-    },
+    /// Advances a mailbox move. `Done` also assigns the mailbox to the target store.
+    MoveState { id: u128, state: MoveState },
+    /// Works like [`Change::PutAccount`], but creates a new user's mailbox in `site` if that site
+    /// has a store.
+    PutAccountIn { account: Box<Account>, site: String },
 
     // Level 4.
-    /// Makes, replaces or (`None`) removes a document: at most 256 KiB of JSON, which the directory does not look into.
+    /// Creates, replaces or removes a document: at most 256 KiB of JSON, which the state machine
+    /// does not interpret.
     PutDocument {
-        /// What it is about.
         space: Space,
-        /// Which one, at most 256 bytes; see [`Space`].
+        /// The key, at most 256 bytes. See [`DocumentSpace`] for the key formats.
         key: Vec<u8>,
-        /// The text.
+        /// The JSON text. `None` removes the document.
         value: Option<String>,
     },
 
     // Level 5.
-    /// Refuses what is done together with it ([`Change::All`]) if an account was changed since it was read, or is gone.
+    /// A precondition that fails the enclosing [`Change::All`] if the account has been modified or
+    /// removed since it was read.
     Unchanged {
-        /// Which.
         account: AccountId,
-        /// [`Account::changed`] as it was read.
+        /// The value of [`Account::changed`] when the account was read.
         changed: Timestamp,
     },
-    /// Puts accounts into a group and takes others out, whoever else is in it. Who is in already, or was not, is passed over.
-    EditMembers {
-        /// Which.
-        group: AccountId,
-        /// Who comes in.
-        add: Vec<AccountId>,
-        /// Who goes.
-        remove: Vec<AccountId>,
-    },
+    /// Adds and removes group members without affecting the other members. Adding an existing
+    /// member or removing a non-member has no effect.
+    EditMembers { group: AccountId, add: Vec<AccountId>, remove: Vec<AccountId> },
 
     // Level 6.
-    /// Forgets some of the sign-on state that had expired by this time. From this level on nothing else does by itself: the
-    /// clock of whoever writes may be wrong.
+    /// Purges a batch of the ephemeral entries that had expired by the given time. From this level
+    /// on, no other change purges entries implicitly, because the proposer's clock may be wrong.
     ForgetExpired(Timestamp),
 
     // Level 8.
     /// Shows an account in the address book, or hides it.
-    SetPublished {
-        /// Which.
-        account: AccountId,
-        /// Whether it is shown.
-        published: bool,
-    },
+    SetPublished { account: AccountId, published: bool },
 
     // Level 9.
-    /// Learns what people have sorted: at most [`Lesson::MAX`] messages.
+    /// Trains the Bayes filter with at most [`TrainingSample::MAX`] messages that users have
+    /// classified.
     Learn(Vec<Lesson>),
 }
 
 impl Change {
-    /// Agreed level from which on the change may be proposed.
+    /// Returns the minimum cluster level at which this change may be proposed.
     pub fn level(&self) -> u32 {
         match self {
             Self::All(changes) => changes.iter().map(Self::level).max().unwrap_or(1),
@@ -260,7 +216,7 @@ impl Change {
             | Self::PutSecret { .. }
             | Self::PutEphemeral { .. }
             | Self::Audit(_)
-            // who proposes it knows the level that it names, and so do all others
+            // The proposer supports the level that it names, and so do all other members.
             | Self::SetLevel(_) => 1,
             Self::PutNode(_)
             | Self::PutStore(_)
@@ -292,9 +248,10 @@ impl Change {
     }
 }
 
-/// Agreed level from which on an account may be written: by its kind, and what is in it.
+/// Returns the minimum cluster level at which `account` may be written, given its kind and
+/// contents.
 fn level_of(account: &Account) -> u32 {
-    // older programs take these for a decision that was made here
+    // Older releases would treat shared and linked mailboxes as disabled by a local decision.
     if account.state != State::Enabled && account.state.is_in_use() {
         return 8;
     }
@@ -306,199 +263,188 @@ fn level_of(account: &Account) -> u32 {
     }
 }
 
-/// What one reading of a source, or a part of it, brought. May be applied twice without harm.
+/// The result of a source sync, or a part of it. Applying a batch is idempotent.
 ///
-/// **Upserts** are known by [`crate::Origin::Mapped`]'s `source` and `key`: if an account with that key exists, it is
-/// brought up to date and keeps its id, whatever id the upsert has; otherwise it is made with the id of the upsert. Group
-/// members may name ids of upserts of the same batch (they are corrected when an upsert's id gives way to a known one)
-/// or ids that come in a later batch.
+/// **Upserts** are matched by the `source` and `key` of [`crate::AccountOrigin::Mapped`]. An
+/// existing account with that key is updated and keeps its id, regardless of the upsert's id.
+/// Otherwise the account is created with the upsert's id. Group members may refer to the ids of
+/// upserts in the same batch, which are rewritten when an upsert matches an existing account, or to
+/// ids that arrive in a later batch.
 ///
-/// What the source does not know stays as it is: rights, quotas, store, description of an administrator,
-/// addresses that an administrator added. A new name, or a new first address, is a rename: the old address keeps
-/// working. `state` is taken from the upsert.
+/// Data that the source does not provide is preserved: rights, quotas, the store, the description,
+/// and addresses that an administrator added. A new name or primary address is a rename, and the
+/// old address keeps working. `state` is taken from the upsert.
 ///
-/// **Collisions** refuse nothing. The account that has a name or address already keeps it, local or not. The
-/// mapped one is stored without it: without the address, login name or principal; and if its *name* is taken or not
-/// valid, under a stand-in name (`anna~5d41402a`), disabled. Each is listed in [`ChangeOutcome::collisions`] and by
-/// [`crate::Directory::collisions`], and is mended by itself as soon as the name is free.
+/// **Collisions** never fail the batch. The account that already has a name or address keeps it,
+/// whether it is local or mapped. The upserted account is stored without the conflicting address,
+/// login name or principal. If its *name* is taken or invalid, it is stored disabled under a
+/// placeholder name such as `anna~5d41402a`. Each collision is listed in
+/// [`ChangeOutcome::collisions`] and by [`crate::Directory::collisions`], and is resolved
+/// automatically as soon as the name is free.
 ///
-/// Keep a batch within [`SyncBatch::MAX_ACCOUNTS`] and 4 MiB; send `watermark` with the last one of a reading only.
+/// A batch must stay within [`SyncBatch::MAX_ACCOUNTS`] and 4 MiB. Only the last batch of a sync
+/// should carry `watermark`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SyncBatch {
-    /// Which source. There must be one of this id.
+    /// The source, which must exist.
     pub source: SourceId,
-    /// Accounts to make or to bring up to date.
+    /// The accounts to create or update.
     pub upserts: Vec<Account>,
-    /// Accounts that the source no longer has: disabled with this cause and kept, never removed. Unknown ones and
-    /// those of other sources are passed over.
+    /// The accounts that have been removed from the source. Each is disabled with the given reason
+    /// and is never removed. Unknown accounts and accounts of other sources are ignored.
     pub disables: Vec<(AccountId, String)>,
-    /// New watermark; `None` keeps the present one.
+    /// The new watermark. `None` keeps the current one.
     pub watermark: Option<Vec<u8>>,
-    /// Problem of the source in words, empty when all is well; `None` keeps the present one.
+    /// The error text of the source, or empty if it is healthy. `None` keeps the current text.
     pub problem: Option<String>,
 }
 
 impl SyncBatch {
-    /// Most upserts and disables of one batch.
+    /// The maximum number of upserts and disables in one batch.
     pub const MAX_ACCOUNTS: usize = 2_000;
 }
 
-/// A mapped account that could not have all that its source says.
+/// A mapped account that could not be stored exactly as its source defines it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Collision {
-    /// Which account.
     pub account: AccountId,
-    /// Its name in the source.
+    /// The account's name in the source.
     pub name: String,
-    /// What is wrong, in words: one sentence each.
+    /// One sentence for each problem.
     pub problems: Vec<String>,
 }
 
-/// What came of a change.
+/// The result of a successful change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeOutcome {
-    /// Mapped accounts of this change that could not have all that their source says.
+    /// The mapped accounts in this change that could not be stored exactly as their source defines
+    /// them.
     pub collisions: Vec<Collision>,
-    /// What the node that joined became.
+    /// The ids assigned to the node, if the change was a join.
     pub joined: Option<Joined>,
 }
 
-/// A line of the audit log.
+/// An entry of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
-    /// Ascending.
+    /// The position in the log, in ascending order.
     pub sequence: u64,
-    /// When.
     pub at: Timestamp,
-    /// By whom.
     pub actor: Actor,
-    /// What, in words, without secrets.
+    /// A description of the change, without secrets.
     pub text: String,
 }
 
-/// Why a change was refused; nothing was changed.
+/// The reason why a change was refused. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum ChangeRefusal {
     /// A name or address belongs to another account.
     #[error("{address} belongs to {owner} already")]
     AddressTaken {
-        /// The address.
         address: String,
-        /// Name of the account that has it.
+        /// The name of the account that owns the address.
         owner: String,
     },
-    /// A domain of that name exists.
+    /// A domain with this name already exists.
     #[error("the domain {0} exists already")]
     DomainTaken(String),
-    /// The name has characters that are not allowed, is empty, or too long.
+    /// The name is empty, is too long, or contains invalid characters.
     #[error("{0:?} is not a valid name")]
     BadName(String),
-    /// There is none of that id.
+    /// No object with this id exists.
     #[error("there is no such {0}")]
     NotFound(String),
     /// The domain still has accounts.
     #[error("the domain still has {0} accounts")]
     DomainInUse(u64),
-    /// Somebody must remain who can administer.
+    /// The change would leave no full administrator.
     #[error("this is the last full administrator")]
     LastAdministrator,
-    /// Exactly one domain is primary.
+    /// Exactly one domain must be primary.
     #[error("the primary domain cannot be removed; make another one primary first")]
     PrimaryDomain,
-    /// An ephemeral key exists already.
+    /// An ephemeral entry, invitation or move with this key already exists.
     #[error("exists already")]
     Exists,
-    /// A value is out of range or too long; the text says which.
+    /// A value is out of range or too long. The text identifies the value.
     #[error("{0}")]
     Invalid(String),
-    /// There is no such invitation.
     #[error("this invitation is not known; make a new one")]
     InviteUnknown,
-    /// Another node has used the invitation.
+    /// Another node has already used the invitation.
     #[error("this invitation has been used by node {0} already; make a new one")]
     InviteUsed(u64),
-    /// The invitation has expired.
     #[error("this invitation has expired; make a new one")]
     InviteExpired,
-    /// An administrator took the invitation back.
+    /// An administrator has revoked the invitation.
     #[error("this invitation was taken back by an administrator; make a new one")]
     InviteRevoked,
     /// The invitation is for another host.
     #[error("this invitation is only for the host {0}")]
     InviteHost(String),
-    /// A member has this host name.
+    /// Another member already has this host name.
     #[error("{host} is node {node} already; remove that node first or use another host name")]
     HostTaken {
-        /// The host name.
         host: String,
-        /// Who has it.
+        /// The node that has the host name.
         node: u64,
     },
-    /// A node that is, or was, in the cluster has this key.
+    /// A current or former member has this key.
     #[error("the key is that of node {0} already; a node needs a key of its own")]
     KeyTaken(u64),
-    /// The node was removed, for ever.
+    /// The node has been removed permanently.
     #[error("node {0} was removed from the cluster and cannot come back under its old identity")]
     NodeRemoved(u64),
     /// Mailboxes would be lost; the text names the stores.
     #[error("{0}")]
     WouldLose(String),
-    /// Somebody must remain who serves.
+    /// The change would leave no active node.
     #[error("this is the last node of the cluster that is not being emptied")]
     LastNode,
-    /// The cluster has not agreed on the level that the change needs.
+    /// The change requires a higher cluster level.
     #[error(
         "this needs level {needed} of the cluster, which has agreed on level {agreed}: \
          all nodes must run a program that knows it"
     )]
     LevelTooLow {
-        /// What the change needs.
+        /// The level that the change requires.
         needed: u32,
-        /// What is agreed.
+        /// The current cluster level.
         agreed: u32,
     },
-    /// Members do not know the level, or it is lower than the agreed one.
+    /// Some members do not support the level, or it is lower than the current cluster level.
     #[error("the level cannot be set to {level}: {why}")]
-    BadLevel {
-        /// Which.
-        level: u32,
-        /// Who or what is in the way.
-        why: String,
-    },
-    /// The store cannot be used for that now; the text says why.
+    BadLevel { level: u32, why: String },
+    /// The store's current state does not allow the operation. The text gives the reason.
     #[error("{0}")]
     StoreInUse(String),
-    /// The mailbox is being moved already.
+    /// The mailbox is already being moved.
     #[error("the mailbox of {0} is being moved already")]
     MoveOpen(String),
-    /// A move cannot go from one state to the other.
+    /// The state transition is not valid for a mailbox move.
     #[error("a move that is {from} cannot become {to}")]
-    MoveStep {
-        /// State it has.
-        from: String,
-        /// State it should get.
-        to: String,
-    },
-    /// Somebody else has changed what the change was made from.
+    MoveStep { from: String, to: String },
+    /// The account has been modified since the caller read it.
     #[error("somebody else has changed this in the meantime")]
     ChangedMeanwhile,
 }
 
-/// Why a change has no outcome, or was refused.
+/// The reason why a change was refused or its outcome is unknown.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ChangeError {
-    /// Refused; nothing was changed.
+    /// The change was refused, and nothing was changed.
     #[error(transparent)]
     Refused(#[from] ChangeRefusal),
-    /// No answer in time. It may or may not take effect: look before it is repeated.
+    /// No response arrived in time. The change may or may not take effect, so the caller must check
+    /// before it retries.
     #[error("the settings cannot be changed at the moment: {0}")]
     Unavailable(String),
     /// A disk failed, or the disk of the remote leader is full.
     #[error("storage failed: {0}")]
     Storage(String),
-    /// This side of the cluster has no majority: everything that is in the directory can be read, nothing can be
-    /// changed, and nothing was. The text is empty or names the nodes that are missing, such as ` (node 2 does not
-    /// answer)`. May be repeated.
+    /// This node cannot reach a quorum, so the directory is read-only. Nothing was changed, and the
+    /// caller may retry. The text is empty or names the unreachable nodes, such as
+    /// ` (node 2 does not answer)`.
     #[error(
         "settings are read-only at the moment: this node reaches no majority of the cluster{0}; \
          nothing was changed"
@@ -509,7 +455,7 @@ pub enum ChangeError {
     DiskFull,
 }
 
-/// Ids for new objects are chosen by whoever proposes.
+/// Generates an id for a new object. The proposer chooses ids, not the state machine.
 pub fn fresh_id() -> Uuid {
     Uuid::now_v7()
 }

@@ -1,60 +1,63 @@
-//! What an account claims for itself: the one place that says which names and addresses an account has. Uniqueness
-//! in the state machine, the index and the address book are all derived from it.
+//! Defines the names and addresses that an account claims. The uniqueness checks of the state
+//! machine, the index and the address book are all derived from this module.
 
 use std::collections::BTreeSet;
 
 use crate::{Account, DomainId, Kind, Origin, name};
 
-/// Agreed level from which on the name of a mapped user is an address only while nobody was given it: [`Space::UserName`].
+/// The cluster level from which a mapped user's name is an address only while that address is not
+/// assigned to another account. See [`ClaimSpace::UserName`].
 pub(crate) const NAMES_LEVEL: u32 = 8;
 
-/// Kinds of names that are unique, each for itself. The numbers are stored.
+/// A namespace within which claims are unique. The discriminants are stored in the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub(crate) enum Space {
-    /// Local parts by which a user or contact gets mail.
+    /// Local parts at which a user or contact receives mail.
     Mail = 1,
-    /// Local parts by which a group gets mail. Apart from users: both may have the same, and both receive.
+    /// Local parts at which a group receives mail. A user and a group may share a local part, in
+    /// which case both receive the mail.
     GroupMail = 2,
-    /// Names of groups in a domain.
+    /// Group names within a domain.
     GroupName = 3,
-    /// Names to sign on with that are no addresses.
+    /// Login names that are not addresses.
     Login = 4,
     /// Kerberos principals.
     Principal = 5,
-    /// Names of users in a domain, whoever has the address. From [`NAMES_LEVEL`] on.
+    /// User names within a domain, regardless of which account owns the matching address. Used from
+    /// [`MIN_LEVEL_NAME_CLAIMS`].
     UserName = 6,
 }
 
-/// One claim.
+/// An account's exclusive claim to a name or address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Claim {
     pub(crate) space: Space,
-    /// Unique within the space. Holds the id of the domain, never its name, so that a rename changes no claim.
+    /// The key, unique within the namespace. It contains the domain's id rather than its name, so
+    /// renaming a domain changes no claims.
     pub(crate) key: String,
 }
 
-/// Key of a local part in a domain.
+/// Returns the claim key of a local part in a domain.
 pub(crate) fn mail_key(domain: DomainId, local: &str) -> String {
     format!("{}/{local}", domain.0.simple())
 }
 
-/// Where a name or address of an account leads.
+/// An address, classified as local or external.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// A local part in a domain of ours.
+    /// A local part in a local domain.
     Ours(DomainId, String),
-    /// An address elsewhere.
+    /// An address in an external domain.
     Elsewhere(String),
 }
 
-/// Finds domains by any of their names.
+/// Looks up local domains by name or alias.
 pub(crate) trait DomainNames {
-    /// The domain of this name, main or alias.
     fn domain_named(&self, name: &str) -> Option<DomainId>;
 }
 
-/// Reads an address of an account or a target of an alias: a full address, or a local part in `domain`.
+/// Parses an account address or alias target, which is a full address or a local part in `domain`.
 pub(crate) fn place(address: &str, domain: DomainId, names: &dyn DomainNames) -> Option<Place> {
     if !address.contains('@') {
         return Some(Place::Ours(domain, name::local(address)?));
@@ -62,7 +65,8 @@ pub(crate) fn place(address: &str, domain: DomainId, names: &dyn DomainNames) ->
     let (local, host) = name::split(address).filter(|(local, _)| local.len() <= name::MAX_LOCAL)?;
     Some(match names.domain_named(&host) {
         Some(id) => Place::Ours(id, local),
-        // only its own domain knows whether case matters in a local part
+        // Case is preserved, because only the external domain knows whether its local parts are
+        // case-sensitive.
         None => {
             let local = address.trim().rsplit_once('@').map_or(local.as_str(), |(local, _)| local);
             Place::Elsewhere(format!("{local}@{host}"))
@@ -70,7 +74,7 @@ pub(crate) fn place(address: &str, domain: DomainId, names: &dyn DomainNames) ->
     })
 }
 
-/// The normal spelling of an address or local part.
+/// Returns the normal form of an address or local part.
 pub(crate) fn spelling(text: &str, domain: DomainId, names: &dyn DomainNames) -> Option<String> {
     match place(text, domain, names)? {
         Place::Elsewhere(address) => Some(address),
@@ -79,13 +83,15 @@ pub(crate) fn spelling(text: &str, domain: DomainId, names: &dyn DomainNames) ->
     }
 }
 
-/// The place of a user's name, if anybody could write to it: a stand-in is none.
+/// Returns the address formed from a user's name, or `None` if the name is not a valid local part,
+/// such as a placeholder name.
 pub(crate) fn name_place(account: &Account) -> Option<(DomainId, String)> {
     let named = matches!(account.kind, Kind::User(_)) && name::local(&account.name).is_some();
     named.then(|| (account.domain, account.name.clone()))
 }
 
-/// Local parts of ours by which an account gets mail, its name included where that is an address.
+/// Returns the local addresses at which an account receives mail, including the address formed from
+/// a user's name.
 pub(crate) fn mail_places(account: &Account, names: &dyn DomainNames) -> Vec<(DomainId, String)> {
     let mut places: Vec<_> = name_place(account).into_iter().collect();
     places.extend(addressed_places(account, names));
@@ -94,8 +100,9 @@ pub(crate) fn mail_places(account: &Account, names: &dyn DomainNames) -> Vec<(Do
     places
 }
 
-/// Local parts of ours that an account was given: its addresses, and the name of a local user. The name of a mapped user comes from
-/// the directory's login name, which is no address there: see [`implied_place`].
+/// Returns the local addresses explicitly assigned to an account: its listed addresses, and the
+/// name of a local user. A mapped user's name is excluded because it is the login name in the
+/// source, where it is not an address; see [`implicit_address`].
 pub(crate) fn given_places(account: &Account, names: &dyn DomainNames) -> Vec<(DomainId, String)> {
     match is_mapped(account) {
         true => addressed_places(account, names),
@@ -103,7 +110,8 @@ pub(crate) fn given_places(account: &Account, names: &dyn DomainNames) -> Vec<(D
     }
 }
 
-/// The name of a mapped user, unless it is among the places that he was given. It is his address as long as nobody else was given it.
+/// Returns the address formed from a mapped user's name, unless it is in `assigned`. The user has
+/// this address as long as it is not assigned to another account.
 pub(crate) fn implied_place(
     account: &Account,
     given: &[(DomainId, String)],
@@ -125,7 +133,7 @@ fn addressed_places(account: &Account, names: &dyn DomainNames) -> Vec<(DomainId
     places
 }
 
-/// Everything that an account claims, as the agreed level has it.
+/// Returns all claims of an account under the rules of the cluster level `level`.
 pub(crate) fn claims(account: &Account, names: &dyn DomainNames, level: u32) -> BTreeSet<Claim> {
     let mut claims = BTreeSet::new();
     let mut add = |space, key| claims.insert(Claim { space, key });
@@ -158,7 +166,7 @@ pub(crate) fn claims(account: &Account, names: &dyn DomainNames, level: u32) -> 
     claims
 }
 
-/// Whether the account comes from a source.
+/// Returns whether the account is mapped from a source.
 pub(crate) fn is_mapped(account: &Account) -> bool {
     matches!(account.origin, Origin::Mapped { .. })
 }

@@ -1,76 +1,72 @@
-//! Nodes, stores, invitations and moves: what the cluster is meant to look like.
+//! The desired state of the cluster: nodes, stores, invitations and mailbox moves.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Actor, StoreId};
 
-/// Whether a node takes part.
+/// The membership state of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum NodeState {
-    /// It does.
+    /// The node is a full member.
     #[default]
     Active,
-    /// It does, but gets no new stores and mailboxes, and gives away those that it has.
+    /// The node is a member, but receives no new stores or mailboxes and hands over those that it
+    /// has.
     Draining,
-    /// It never will again. It stays listed, and its number is never used again.
+    /// The node has been removed permanently. It stays listed, and its id is never reused.
     Removed,
 }
 
 /// A node of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeInfo {
-    /// Its number.
     pub id: u64,
-    /// Its host name.
     pub host: String,
-    /// Its site.
     pub site: String,
-    /// Where its node port is reached: `host:port`.
+    /// The addresses of the node port, as `host:port`.
     pub links: Vec<String>,
-    /// SHA-256 of its public key (SubjectPublicKeyInfo); empty while unknown.
+    /// The SHA-256 hash of the node's public key (SubjectPublicKeyInfo), or empty if it is not yet
+    /// known.
     pub key: Vec<u8>,
-    /// Whether it takes part.
     pub state: NodeState,
-    /// Version of its program, for people.
+    /// The node's software version, for display.
     pub version: String,
-    /// Highest level that its program knows; 0 while unknown.
+    /// The highest level that the node supports, or 0 if it is not yet known.
     pub level: u32,
-    /// When it joined.
     pub joined: Timestamp,
-    /// When it was removed.
     pub removed: Option<Timestamp>,
 }
 
 impl NodeInfo {
-    /// Whether it is a member: active or draining.
+    /// Returns whether the node is active or draining.
     pub fn is_member(&self) -> bool {
         self.state != NodeState::Removed
     }
 }
 
-/// A store of the cluster, as it should be. Its group follows.
+/// The desired state of a store. The store's Raft group converges on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreInfo {
-    /// Its number; the number of its group.
+    /// The store's id, which is also the number of its Raft group.
     pub id: StoreId,
-    /// Node that should lead it.
+    /// The preferred leader.
     pub home: u64,
-    /// Nodes that should have a replica. One without members was lost or is gone.
+    /// The nodes that should have a replica. The list is empty if the store was lost or is gone.
     pub replicas: Vec<u64>,
-    /// Replicas wanted, 1 to 5.
+    /// The target number of replicas, from 1 to 5.
     pub wanted: u8,
-    /// Gets no new mailboxes, and goes away once it is empty.
+    /// Whether the store accepts no new mailboxes and is removed once it is empty.
     pub retired: bool,
 }
 
 impl StoreInfo {
-    /// Replicas that a store gets unless the settings say otherwise.
+    /// The number of replicas of a store unless the settings specify another.
     pub const WANTED: u8 = 3;
-    /// Most replicas of a store.
     pub const MAX_WANTED: u8 = 5;
 
-    /// Whether it takes new mailboxes: it is in use and was not lost.
+    /// Returns whether the store accepts new mailboxes, which requires that it is neither retired
+    /// nor lost.
     pub fn takes(&self) -> bool {
         !self.retired && !self.replicas.is_empty()
     }
@@ -82,14 +78,11 @@ impl Default for StoreInfo {
     }
 }
 
-/// A node as level 1 wrote it; only read.
+/// A node in the level 1 format, which is only read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeInfoV1 {
-    /// Its number.
     pub id: u64,
-    /// Its host name.
     pub host: String,
-    /// Its site.
     pub site: String,
 }
 
@@ -99,14 +92,13 @@ impl From<NodeInfoV1> for NodeInfo {
     }
 }
 
-/// A store as level 1 wrote it; only read.
+/// A store in the level 1 format, which is only read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreInfoV1 {
-    /// Its number.
     pub id: StoreId,
-    /// Node that should lead it.
+    /// The preferred leader.
     pub home: u64,
-    /// Nodes that have a replica.
+    /// The nodes that have a replica.
     pub replicas: Vec<u64>,
 }
 
@@ -116,32 +108,28 @@ impl From<StoreInfoV1> for StoreInfo {
     }
 }
 
-/// Number of an invitation: random.
+/// The random id of an invitation.
 pub type InviteId = [u8; 16];
 
-/// Leave for one node to join. Works once, until it expires.
+/// Permission for one node to join. It can be used once, before it expires.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {
-    /// Its number.
     pub id: InviteId,
-    /// What a proof of its secret is checked with. Never shown.
+    /// The value against which proof of the secret is verified. It is never displayed.
     pub verifier: Vec<u8>,
-    /// When it was made.
     pub created: Timestamp,
-    /// Until when it works.
     pub expires: Timestamp,
-    /// Who made it.
+    /// The actor that created the invitation.
     pub by: Actor,
-    /// Only a node of this host name may use it.
+    /// If set, only a node with this host name may use the invitation.
     pub host: Option<String>,
-    /// Who used it.
     pub used: Option<InviteUse>,
-    /// Taken back before it was used.
+    /// Whether the invitation was revoked before it was used.
     pub revoked: bool,
 }
 
 impl Invite {
-    /// Whether it was neither used nor taken back. It may have expired.
+    /// Returns whether the invitation is neither used nor revoked. It may have expired.
     pub fn is_open(&self) -> bool {
         self.used.is_none() && !self.revoked
     }
@@ -159,73 +147,68 @@ impl std::fmt::Debug for Invite {
     }
 }
 
-/// Who used an invitation.
+/// The record of the node that used an invitation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InviteUse {
-    /// The node that it became.
+    /// The id assigned to the node.
     pub node: u64,
-    /// The store that it got.
+    /// The store assigned to the node.
     pub store: StoreId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 hash of the node's public key.
     pub key: Vec<u8>,
-    /// When.
     pub at: Timestamp,
 }
 
-/// A node that joins.
+/// The details of a joining node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinInfo {
-    /// By which invitation; that it knows the secret has been checked.
+    /// The invitation. The node's knowledge of its secret has already been verified.
     pub invite: InviteId,
-    /// SHA-256 of its public key, 32 bytes.
+    /// The SHA-256 hash of the node's public key, 32 bytes.
     pub key: Vec<u8>,
-    /// Its host name.
     pub host: String,
-    /// Its site.
     pub site: String,
-    /// Where its node port is reached: `host:port`.
+    /// The addresses of the node port, as `host:port`.
     pub links: Vec<String>,
-    /// Version of its program.
+    /// The node's software version.
     pub version: String,
-    /// Highest level that its program knows.
+    /// The highest level that the node supports.
     pub level: u32,
 }
 
-/// What a node that joined became.
+/// The ids assigned to a node that has joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Joined {
-    /// Its number.
     pub node: u64,
-    /// The store that it is the home of.
+    /// The store whose home is the new node.
     pub store: StoreId,
 }
 
-/// How far a move is.
+/// The progress of a mailbox move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveState {
-    /// It waits for its turn.
+    /// The move has not started.
     Queued,
-    /// The mailbox is copied while it is used.
+    /// The mailbox is being copied while it stays in use.
     Running,
-    /// The last changes are carried over; the mailbox waits.
+    /// The final changes are being copied, and requests to the mailbox wait.
     Switching,
-    /// The mailbox is in the new store.
+    /// The mailbox is in the target store.
     Done,
-    /// Somebody wants it to end; what was copied is thrown away.
+    /// Cancellation was requested, and the partial copy is being discarded.
     Cancelling,
-    /// It ended, and the mailbox is where it was.
+    /// The move was cancelled, and the mailbox is still in the source store.
     Cancelled,
-    /// It ended for this reason, and the mailbox is where it was.
+    /// The move failed for the given reason, and the mailbox is still in the source store.
     Failed(String),
 }
 
 impl MoveState {
-    /// Whether nothing comes after it.
+    /// Returns whether this is a terminal state.
     pub fn is_final(&self) -> bool {
         matches!(self, Self::Done | Self::Cancelled | Self::Failed(_))
     }
 
-    /// In one word.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Queued => "queued",
@@ -242,20 +225,16 @@ impl MoveState {
 /// The move of a mailbox from one store to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxMove {
-    /// Its number: random.
+    /// A random id.
     pub id: u128,
-    /// Whose mailbox.
     pub account: AccountId,
-    /// From which store.
     pub from: StoreId,
-    /// To which store.
     pub to: StoreId,
-    /// How far it is.
     pub state: MoveState,
-    /// When it was asked for; set when the change is applied.
+    /// The time of the request. The state machine sets it.
     pub created: Timestamp,
-    /// When its state changed last; set when the change is applied.
+    /// The time of the last state change. The state machine sets it.
     pub changed: Timestamp,
-    /// Who asked for it.
+    /// The actor that requested the move.
     pub by: Actor,
 }

@@ -1,23 +1,24 @@
-//! Who acts in the name of somebody else: sends mail, invites and answers. The deputies of a shared mailbox are its members, who open it, too.
+//! Delegates, who send mail, invitations and replies on behalf of another account. The delegates of
+//! a shared mailbox are its members, who can also open it.
 
 use uuid::Uuid;
 
 use crate::{AccountId, Change, Directory, Space};
 
-/// A user, or a group whose members act for somebody. Each has a document of its own, as shares have.
+/// A user, or a group whose members may act on behalf of another account. As with shares, each
+/// delegation is a separate document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deputy {
-    /// In whose name.
+    /// The account on whose behalf the delegate acts.
     pub owner: AccountId,
-    /// Who.
     pub who: AccountId,
 }
 
 impl Deputy {
-    /// Most users and groups that act for one account.
+    /// The maximum number of delegates, users and groups combined, of one account.
     pub const MAX: usize = 500;
 
-    /// The change that gives the right, or takes it. From [`crate::Share::LEVEL`] on.
+    /// Returns the change that grants or revokes the delegation. Requires [`crate::Share::LEVEL`].
     pub fn set(self, is: bool) -> Change {
         let key = [self.owner.0.as_bytes().as_slice(), self.who.0.as_bytes()].concat();
         Change::PutDocument { space: Space::Deputy, key, value: is.then(|| "{}".to_owned()) }
@@ -31,23 +32,25 @@ impl Deputy {
 }
 
 impl Directory {
-    /// Users and groups that were named here to act for an account.
+    /// Returns the users and groups that are configured locally as delegates of `owner`.
     pub fn deputies(&self, owner: AccountId) -> Vec<AccountId> {
         self.read(|index| index.deputies(owner))
     }
 
-    /// Who opens a shared mailbox, as its source says or as it was decided here: users, and groups whose members do.
+    /// Returns the users and groups that can open a shared mailbox, whether defined by its source
+    /// or configured locally.
     pub fn delegates(&self, account: AccountId) -> Vec<AccountId> {
         self.read(|index| index.members(account))
     }
 
-    /// Whether a user acts in the name of an account: as its deputy, as a member of it, or as who looks after the room that it is.
+    /// Returns whether `user` may act on behalf of `owner`: as a delegate, as a member of a shared
+    /// mailbox, or as a resource manager.
     pub fn acts_for(&self, user: AccountId, owner: AccountId) -> bool {
         let now = self.environment().clock.now();
         self.read(|index| index.acts_for(user, owner, now))
     }
 
-    /// Whose address this is, if it is that of somebody else for whom the user acts.
+    /// Returns the owner of `address` if it is another account on whose behalf `user` may act.
     pub fn sends_for(&self, user: AccountId, address: &str) -> Option<AccountId> {
         let now = self.environment().clock.now();
         self.read(|index| index.sends_for(user, address, now))

@@ -1,4 +1,4 @@
-//! The handle that everybody uses.
+//! [`Directory`], the handle through which other crates read and change the directory.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -27,75 +27,79 @@ use crate::{
     name, settings, submit,
 };
 
-/// Connections for reading the audit log and photos.
+/// The number of database connections for reading the audit log and photos.
 const READERS: usize = 2;
-/// Matches of a people search that are gathered first.
+/// The number of matches that the first pass of an address book search collects.
 const FIRST_MATCHES: usize = 1_024;
-/// Most accounts of one page.
+/// The maximum number of accounts in one page.
 const MAX_PAGE: usize = 1_000;
-/// Most lines of the audit log in one answer.
+/// The maximum number of audit entries in one response.
 const MAX_LINES: usize = 10_000;
 
-/// Up to so many people of an event, each is looked up to find out who of them an account is.
+/// For events with at most this many attendees, every address is resolved to find those that belong
+/// to an account.
 const FEW_GUESTS: usize = 200;
 
-/// How to open the directory.
+/// The options for opening the directory.
 #[derive(Clone, Debug)]
 pub struct DirectoryOptions {
-    /// Its folder.
+    /// The path under which the database is stored.
     pub folder: PathBuf,
-    /// If new: this node is its only member.
+    /// Whether a new domain group starts with this node as its only member.
     pub bootstrap: bool,
 }
 
-/// Something in the directory changed. Sent after the change is applied.
+/// A notification that is sent after a change has been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Update {
-    /// An account was made, changed or removed.
+    /// An account was created, changed or removed.
     Account(AccountId),
     /// A domain, source, node, store or setting was changed.
     Configuration,
-    /// An ephemeral of this space changed.
+    /// An ephemeral entry in this namespace changed.
     Ephemeral(String),
-    /// A move of a mailbox was asked for or got further.
+    /// A mailbox move was requested or changed state.
     Moves,
-    /// Documents of this space changed.
+    /// Documents in this space changed.
     Document(Space),
 }
 
-/// What to list.
+/// The filter and page of an account listing.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
-    /// Only of this domain.
+    /// Matches only accounts in this domain.
     pub domain: Option<DomainId>,
-    /// Only accounts whose name, display name, address or telephone number contains this, without case.
+    /// Matches only accounts whose name, display name, address or telephone number contains this
+    /// text, ignoring case.
     pub contains: String,
-    /// Only this kind: `user`, `group`, `alias`, `contact`.
+    /// Matches only this kind: `user`, `group`, `alias` or `contact`.
     pub kind: Option<&'static str>,
-    /// Only accounts that were made before.
+    /// Matches only accounts created before this time.
     pub made_before: Option<Timestamp>,
-    /// Only accounts that are disabled for this cause: [`crate::State::SHARED`], [`crate::State::PUBLIC`].
+    /// Matches only accounts disabled for this reason, such as [`crate::AccountState::SHARED`] or
+    /// [`crate::AccountState::PUBLIC`].
     pub cause: Option<&'static str>,
-    /// None of these.
     pub without: HashSet<AccountId>,
-    /// Skip so many.
+    /// The number of matches to skip.
     pub offset: usize,
-    /// At most so many (1,000).
+    /// The page size, capped at 1,000.
     pub limit: usize,
 }
 
-/// How an address book search narrows people down before its filter is evaluated.
+/// The criteria that select candidates for an address book search before its filter is evaluated.
 #[derive(Clone, Debug, Default)]
 pub struct PersonQuery {
-    /// Any of name, mail, phone starts with or contains one of these, without case; empty: everybody.
+    /// Matches entries whose name, address or telephone number contains one of these texts,
+    /// ignoring case. An empty list matches all entries.
     pub contains_any: Vec<String>,
-    /// Exactly one of these addresses, in any spelling; empty: any. Looked up, not searched for.
+    /// Matches entries that have one of these addresses, in any spelling. This is an index lookup
+    /// rather than a substring search. An empty list imposes no restriction.
     pub addresses: Vec<String>,
-    /// Exactly this account.
+    /// Matches only this account.
     pub account: Option<AccountId>,
 }
 
-/// The replicated directory. Cheap to clone.
+/// A handle to the replicated directory. It is cheap to clone.
 #[derive(Clone)]
 pub struct Directory {
     inner: Arc<Inner>,
@@ -106,10 +110,11 @@ struct Inner {
     group: Group,
     network: Arc<dyn Network>,
     readers: Readers,
-    /// A search looks at up to a million lines of the audit log: one at a time, so that a reader is left for photos.
+    /// Allows one audit log search at a time. A search scans up to a million entries, and one
+    /// reader must stay available for photos.
     searching: Arc<Semaphore>,
     environment: Environment,
-    /// Highest level that this node takes part in.
+    /// The highest level that this node supports.
     level: u32,
 }
 
@@ -119,7 +124,8 @@ impl Directory {
         Self::open_from(node, options, &[]).await
     }
 
-    /// As [`Self::open`]. A database that was lost is replaced from one of `others` first ([`Node::start_group_from`]).
+    /// Works like [`Self::open`], but first restores a lost database from one of `others`
+    /// ([`Node::start_group_from`]).
     pub async fn open_from(
         node: &Node,
         options: DirectoryOptions,
@@ -154,7 +160,7 @@ impl Directory {
         look(&self.inner.live.index.read())
     }
 
-    /// A whole account, made of an entry of the index once nothing is locked any more.
+    /// Finds an index entry and unpacks it into a full account after releasing the index lock.
     fn copy(
         &self,
         find: impl FnOnce(&crate::index::Index) -> Option<&PersonEntry>,
@@ -163,12 +169,12 @@ impl Directory {
         entry.account().map(Arc::new)
     }
 
-    /// Changes something. Returns once a majority has it on disk and this node's index shows it.
+    /// Applies a change. Returns once a quorum has it on disk and this node's index reflects it.
     pub async fn change(&self, actor: Actor, change: Change) -> Result<(), ChangeError> {
         self.change_outcome(actor, change).await.map(|_| ())
     }
 
-    /// As [`Directory::change`], and says what came of it.
+    /// Works like [`Directory::change`], and returns the outcome.
     pub async fn change_outcome(
         &self,
         actor: Actor,
@@ -187,7 +193,8 @@ impl Directory {
         Ok(answer?)
     }
 
-    /// Checks that a level is agreed. A node on its own agrees with itself at once.
+    /// Ensures that the cluster level is at least `needed`. A single node raises the level
+    /// immediately.
     async fn reach(&self, needed: u32) -> Result<(), ChangeError> {
         let agreed = self.level();
         if agreed >= needed {
@@ -200,14 +207,15 @@ impl Directory {
         Box::pin(self.change(Actor::System("level of the program".into()), raise)).await
     }
 
-    /// Whether changes of this level can be made: it is agreed, or this node has only itself to agree with.
+    /// Returns whether changes that require `level` can be made: either the cluster has reached
+    /// that level, or this node is the only member and supports it.
     pub fn reaches(&self, level: u32) -> bool {
         let alone = || self.nodes().iter().filter(|node| node.is_member()).count() < 2;
         self.level() >= level || (self.inner.level >= level && alone())
     }
 
-    /// The highest level that all members know, if it is above the agreed one: what the leader of the domain group
-    /// proposes with [`Change::SetLevel`].
+    /// Returns the highest level that all members support, if it is above the current cluster
+    /// level. The leader of the domain group proposes it with [`Change::SetLevel`].
     pub fn level_to_agree_on(&self) -> Option<u32> {
         let nodes = self.nodes();
         let known = match nodes.iter().filter(|node| node.is_member()).count() {
@@ -223,8 +231,8 @@ impl Directory {
         submit::submit(group, &*environment.clock, &**network, command).await
     }
 
-    /// Why settings cannot be changed on this node at the moment, as the rest of a sentence that says that they cannot;
-    /// `None`: they can.
+    /// Returns why the directory is currently read-only on this node, as a clause for an error
+    /// message, or `None` if it is writable.
     pub fn read_only_reason(&self) -> Option<String> {
         if self.has_quorum() {
             return None;
@@ -233,101 +241,105 @@ impl Directory {
         Some(format!("this node reaches no majority of the cluster{missing}"))
     }
 
-    /// Whether the node is set up: there is a primary domain.
+    /// Returns whether setup is complete, that is, whether a primary domain exists.
     pub fn is_set_up(&self) -> bool {
         self.read(|index| index.primary().is_some())
     }
 
-    /// Where mail for `address` goes, with the steps.
+    /// Resolves `address` to its delivery targets and records the steps taken.
     pub fn resolve(&self, address: &str) -> Resolution {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.resolve(address, now))
     }
 
-    /// Where mail goes that was accepted for the mailbox of the user with this address, and waited since: aliases are not
-    /// followed again.
+    /// Resolves queued mail that was accepted for the mailbox of the user with this address.
+    /// Aliases are not expanded again.
     pub fn resolve_user(&self, address: &str, waiting: Waiting) -> Resolution {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.resolve_user(address, waiting, now))
     }
 
-    /// Whether mail that was accepted for this mailbox is not resolved anew: its owner has left, or forwards mail.
+    /// Returns whether mail accepted for this mailbox must not be resolved again, because its owner
+    /// is a leaver or forwards mail.
     pub fn is_settled(&self, account: AccountId) -> bool {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.is_settled(account, now))
     }
 
-    /// What becomes of the mail of a domain's leavers, unless they have something of their own.
+    /// Returns the policy for the mail of a domain's leavers. A per-user setting overrides it.
     pub fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
         self.read(|index| index.leaver_policy(domain))
     }
 
-    /// What becomes of a user's mail after leaving, where that is not what the domain says.
+    /// Returns the user's override of the domain's leaver policy, if there is one.
     pub fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
         self.read(|index| index.leaver_mail(account))
     }
 
-    /// Largest sum of item sizes and largest number of items of an account's mailbox: its own limits, or the default. `None` is no limit,
-    /// and so is 0, also where it was stored.
+    /// Returns the size and item limits of an account's mailbox: its own limits, or the default.
+    /// `None` means unlimited, and a stored value of 0 is returned as `None`.
     pub fn quota(&self, account: &Account) -> (Option<u64>, Option<u64>) {
         let default = self.integer(crate::key::QUOTA_BYTES);
         account.user().map_or_else(|| User::default().quota(default), |user| user.quota(default))
     }
 
-    /// Mail limits that an account has of its own, whatever its groups say.
+    /// Returns the mail limits set directly on an account, ignoring its groups.
     pub fn own_mail_limits(&self, account: AccountId) -> MailLimits {
         self.read(|index| index.own_mail_limits(account))
     }
 
-    /// Mail limits that hold for a user: own ones and those of groups, nested ones too.
+    /// Returns the effective mail limits of a user, including those of direct and nested groups.
     pub fn mail_limits(&self, user: AccountId) -> MailLimits {
         self.read(|index| index.mail_limits(user))
     }
 
-    /// Takes those out of `targets` whom this mail may not reach, because its sender or they themselves have mail of their own
-    /// domain only. `sender` is the user who sends it; `None`: somebody who has not signed on.
+    /// Removes the targets that the message must not reach because the sender or the recipient is
+    /// restricted to their own domain. `sender` is `None` for an unauthenticated client.
     pub fn limit_mail(&self, sender: Option<AccountId>, targets: &mut Vec<Target>) -> Limited {
         self.read(|index| index.limit_mail(sender, targets))
     }
 
-    /// What the source of an account says of its mail.
+    /// Returns the mail attributes that the account's source defines.
     pub fn from_source(&self, account: AccountId) -> FromSource {
         self.read(|index| index.said(account).cloned()).unwrap_or_default()
     }
 
-    /// The same of all accounts that there is something to say of.
+    /// Returns the source attributes of all accounts that have any.
     pub fn all_from_source(&self) -> HashMap<AccountId, FromSource> {
         self.read(|index| index.all_said().clone())
     }
 
-    /// Addresses that mapped accounts have besides those of their source: old ones, and those that were added here.
+    /// Returns the addresses that mapped accounts have in addition to those from their source:
+    /// former addresses and locally added ones.
     pub fn all_kept(&self) -> HashMap<AccountId, Vec<String>> {
         self.read(|index| index.kept.clone())
     }
 
-    /// Who may write to an account.
+    /// Returns the effective restrictions on who may send to an account.
     pub fn writers(&self, account: AccountId) -> Writers {
         self.read(|index| index.writers(account))
     }
 
-    /// The same as an administrator decided it; `None`: what its source says counts.
+    /// Returns the sender restrictions set by an administrator. `None` means that those from the
+    /// source apply.
     pub fn own_writers(&self, account: AccountId) -> Option<Writers> {
         self.read(|index| index.own_writers(account))
     }
 
-    /// The account that an address belongs to, if this sender may not write to it. `None` as sender is somebody who has not signed on. An
-    /// alias has no such rule, wherever it leads, and neither has a group within another.
+    /// Returns the account that owns `address` if `sender` may not send to it. `sender` is `None`
+    /// for an unauthenticated client. Restrictions do not apply to an account that is reached
+    /// through an alias or as a nested group.
     pub fn closed_to(&self, address: &str, sender: Option<AccountId>) -> Option<AccountId> {
         self.read(|index| index.closed_to(address, sender))
     }
 
-    /// Who gets the mailbox of a user who is being removed.
+    /// Returns the pending mailbox transfer of a user who is being removed.
     pub fn succession(&self, account: AccountId) -> Option<Succession> {
         let text = self.document(Space::Succession, account.0.as_bytes())?;
         serde_json::from_str(&text).ok()
     }
 
-    /// Users who are being removed, with who gets their mailboxes.
+    /// Returns all users who are being removed, with their pending mailbox transfers.
     pub fn successions(&self) -> Vec<(AccountId, Succession)> {
         let all = self.documents(Space::Succession, &[]).into_iter();
         let read = |(key, text): (Vec<u8>, Arc<str>)| {
@@ -337,19 +349,21 @@ impl Directory {
         all.filter_map(read).collect()
     }
 
-    /// The user that signs on as `name`: login name (primary domain), address, UPN, `DOMAIN\name`. No wildcards.
+    /// Finds the user who logs in as `name`: a login name in the primary domain, an address, a UPN
+    /// or `DOMAIN\name`. Wildcard aliases never match.
     pub fn login(&self, name: &str) -> Option<Arc<Account>> {
         self.copy(|index| index.login(name))
     }
 
-    /// The user who is called so in the domain of this name, whoever has the address.
+    /// Finds the user named `name` in the domain `host`, regardless of which account owns the
+    /// matching address.
     pub fn user_called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         let domain = self.domain_named(host)?.id;
         let name = name::local(name)?;
         self.copy(|index| index.user_called(domain, &name).and_then(|user| index.entry(user.id)))
     }
 
-    /// The user behind a Kerberos principal `user@REALM`.
+    /// Finds the user who has the Kerberos principal `user@REALM`.
     pub fn principal(&self, principal: &str) -> Option<Arc<Account>> {
         self.copy(|index| index.principal(principal))
     }
@@ -360,54 +374,55 @@ impl Directory {
         ids.into_iter().filter_map(|id| self.account(id)).collect()
     }
 
-    /// An account by id.
     pub fn account(&self, id: AccountId) -> Option<Arc<Account>> {
         self.copy(|index| index.entry(id))
     }
 
-    /// An account with its addresses spelled out, by id.
+    /// Returns the index entry of an account, which includes its fully qualified addresses.
     pub fn entry(&self, id: AccountId) -> Option<PersonEntry> {
         self.read(|index| index.entry(id).cloned())
     }
 
-    /// Accounts of exactly this name in a domain: of any kind, and aliases can be several.
+    /// Returns the accounts of any kind that have exactly this name in a domain. Several aliases
+    /// can share a name.
     pub fn named(&self, domain: DomainId, name: &str) -> Vec<PersonEntry> {
         let name = name::fold(name.trim());
         self.read(|index| index.named(domain, &name))
     }
 
-    /// The photo of an account (JPEG).
+    /// Returns the account's photo as JPEG.
     pub async fn photo(&self, id: AccountId) -> Result<Option<Vec<u8>>, MachineError> {
         self.inner.readers.read(move |db| read_photo(db, id)).await
     }
 
-    /// Who has a photo.
     pub async fn photographed(&self) -> Result<HashSet<AccountId>, MachineError> {
         self.inner.readers.read(photographed).await
     }
 
-    /// An account by the key that a source knows it by.
+    /// Finds a mapped account by its key in the source.
     pub fn mapped(&self, source: SourceId, key: &[u8]) -> Option<Arc<Account>> {
         self.copy(|index| index.mapped(source, key))
     }
 
-    /// All accounts of a source.
+    /// Returns all accounts that are mapped from `source`.
     pub fn accounts_of(&self, source: SourceId) -> Vec<PersonEntry> {
         self.read(|index| index.accounts_of(source))
     }
 
-    /// Mapped accounts that do not have all that their source says, because others have it.
+    /// Returns the mapped accounts that lack a name or address from their source because another
+    /// account owns it.
     pub fn collisions(&self) -> Vec<Collision> {
         self.read(|index| index.configuration.collisions.clone())
     }
 
-    /// The address that is shown for an account: its first address, or `name@domain`.
+    /// Returns the account's primary address: its first address, or `name@domain`.
     pub fn address_of(&self, account: &Account) -> Option<String> {
         self.read(|index| index.view(account.id).map(|view| view.mail().to_owned()))
             .filter(|mail| !mail.is_empty())
     }
 
-    /// Which of these addresses are an account's own, whatever way they lead to it, and the one that is shown for it; in small letters.
+    /// Returns those `candidates` that belong to `account`, directly or through an alias, together
+    /// with its primary address in lower case.
     pub fn own_among(
         &self,
         account: AccountId,
@@ -417,9 +432,11 @@ impl Directory {
         let is_shown =
             |address: &&String| shown.iter().any(|own| own.eq_ignore_ascii_case(address));
         let mut own: Vec<String> = named.iter().filter(is_shown).cloned().collect();
-        // of a company that is invited as a whole, nobody is called by a second name
+        // An invitation to a whole organisation does not address anyone by a secondary name, so
+        // long lists are not resolved after a direct match.
         if own.is_empty() || named.len() <= FEW_GUESTS {
-            // an alias that leads to nobody else is one's own; a group is not, whoever may write as it
+            // An alias that expands only to this account counts as its own address. A group does
+            // not, even if the account may send as the group.
             let leads_here = |address: &String| match self.holder_of(address) {
                 Some(holder) => holder.id == account,
                 None => self.may_send_as(account, address),
@@ -432,7 +449,7 @@ impl Directory {
         own
     }
 
-    /// All addresses of an account, the one that is shown first.
+    /// Returns all addresses of an account, with the primary address first.
     pub fn addresses_of(&self, account: AccountId) -> Vec<String> {
         self.read(|index| {
             let view = index.view(account);
@@ -440,8 +457,9 @@ impl Directory {
         })
     }
 
-    /// Who has this address, in any spelling, or one that it is a subaddress of ([`crate::key::SUBADDRESS_SIGN`]): hidden and disabled
-    /// accounts too, aliases not.
+    /// Returns the accounts that own `address`, in any spelling, or an address of which it is a
+    /// subaddress ([`crate::key::SUBADDRESS_SEPARATOR`]). Hidden and disabled accounts are
+    /// included, but aliases are not.
     pub fn with_address(&self, address: &str) -> Vec<Arc<Account>> {
         let found = self.read(|index| {
             let mut all = index.bases_of(address);
@@ -451,8 +469,8 @@ impl Directory {
         found.iter().filter_map(PersonEntry::account).map(Arc::new).collect()
     }
 
-    /// Who is meant by an address: its holder, or else that of the longest address that it is a subaddress of. A user or a room before
-    /// a group that has the same.
+    /// Returns the owner of `address`, or else the owner of the longest address of which it is a
+    /// subaddress. A user or room takes precedence over a group with the same address.
     pub fn holder_of(&self, address: &str) -> Option<Arc<Account>> {
         let found = self.read(|index| {
             let all = std::iter::once(address.to_owned()).chain(index.bases_of(address));
@@ -462,50 +480,54 @@ impl Directory {
         found.iter().min_by_key(is_group).and_then(PersonEntry::account).map(Arc::new)
     }
 
-    /// The addresses that a new user or contact would get mail by, or why it would be refused if it were made now.
+    /// Returns the addresses that a new user or contact would have, or the reason why creating it
+    /// now would be refused.
     pub fn check_new(&self, account: &Account) -> Result<Vec<String>, ChangeRefusal> {
         self.read(|index| index.check_new(account))
     }
 
-    /// Whether `address` is this user's own: by name or address, also with something after the sign of
-    /// [`crate::key::SUBADDRESS_SIGN`].
+    /// Returns whether `address` is one of the user's own addresses, or a subaddress of one
+    /// ([`crate::key::SUBADDRESS_SEPARATOR`]).
     pub fn is_address_of(&self, user: AccountId, address: &str) -> bool {
         self.read(|index| index.is_address_of(user, address))
     }
 
-    /// Whether mail may be sent by this user as `address`: it is the user's own, or that of an alias (not a pattern) that leads to
-    /// nobody else, or that of a group that the user is in and whose members may do so.
+    /// Returns whether `user` may send as `address`. The address must be the user's own, a
+    /// non-wildcard alias that expands only to the user, or the address of one of the user's groups
+    /// that grants Send As to its members.
     pub fn may_send_as(&self, user: AccountId, address: &str) -> bool {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.may_send_as(user, address, now))
     }
 
-    /// Who may send with the address of a group.
+    /// Returns the Send As permission of a group.
     pub fn send_as(&self, group: AccountId) -> SendAs {
         self.read(|index| index.send_as(group))
     }
 
-    /// Name of the group with this address that the user is in: what an administrator can let its members send as.
+    /// Returns the name of the group that has `address` and contains `user`. An administrator can
+    /// grant Send As to the members of that group.
     pub fn group_to_send_as(&self, user: AccountId, address: &str) -> Option<String> {
         self.read(|index| index.group_to_send_as(user, address))
     }
 
-    /// Effective rights: the strongest of own and those of groups, nested ones too.
+    /// Returns the effective rights: the strongest of the account's own rights and those of its
+    /// direct and nested groups.
     pub fn rights(&self, account: AccountId) -> Rights {
         self.read(|index| index.rights(account))
     }
 
-    /// Groups that an account is in, nested ones too.
+    /// Returns the enabled groups that contain the account, directly or through nesting.
     pub fn groups(&self, account: AccountId) -> Vec<AccountId> {
         self.read(|index| index.groups(account).into_iter().collect())
     }
 
-    /// Groups that an account is in, nested and disabled ones too.
+    /// Returns all groups that contain the account, including nested and disabled ones.
     pub fn memberships(&self, account: AccountId) -> Vec<AccountId> {
         self.read(|index| index.memberships(account).into_iter().collect())
     }
 
-    /// Accounts for an administrator, by name: the page and how many there are in all.
+    /// Returns one page of the matching accounts, sorted by name, and the total number of matches.
     pub fn list(&self, listing: &Listing) -> (Vec<Arc<Account>>, usize) {
         let (mut page, mut total) = (Vec::new(), 0);
         let wanted = listing.offset..listing.offset.saturating_add(listing.limit.min(MAX_PAGE));
@@ -516,7 +538,7 @@ impl Directory {
         (page.iter().filter_map(PersonEntry::account).map(Arc::new).collect(), total)
     }
 
-    /// As [`Directory::list`], by `key` first, which may read the directory.
+    /// Works like [`Directory::list`], but sorts by `key` first. `key` may read the directory.
     pub fn list_by<K: Ord>(
         &self,
         listing: &Listing,
@@ -549,14 +571,15 @@ impl Directory {
         });
     }
 
-    /// All users, of all domains, by name; each is copied when its turn comes.
+    /// Iterates over the users of all domains, sorted by name. Each account is unpacked lazily.
     pub fn users(&self) -> impl Iterator<Item = Account> + use<> {
         let is_user = |entry: &&PersonEntry| entry.view().user().is_some();
         let users: Vec<_> = self.read(|index| index.in_order().filter(is_user).cloned().collect());
         users.into_iter().filter_map(|entry| entry.account())
     }
 
-    /// How many accounts [`Directory::people`] looks at, at most, whether they are shown or not.
+    /// Returns an upper bound on the number of accounts that [`Directory::search_people`] examines,
+    /// including hidden ones.
     pub fn effort(&self, query: &PersonQuery) -> usize {
         match (query.account, query.addresses.len()) {
             (Some(_), _) => 1,
@@ -565,8 +588,9 @@ impl Directory {
         }
     }
 
-    /// Candidates for an address book search; `visit` returns false to stop. Unpublished and disabled accounts
-    /// and aliases are left out. `visit` may ask the directory: nothing is locked while it runs.
+    /// Calls `visit` for each candidate of an address book search until it returns false. Aliases
+    /// and hidden or disabled accounts are skipped. No lock is held while `visit` runs, so it may
+    /// query the directory.
     pub fn people(
         &self,
         query: &PersonQuery,
@@ -584,14 +608,14 @@ impl Directory {
             self.read(|index| index.with_addresses(&query.addresses)).iter().all(show);
             return;
         }
-        // most who search want few: gathering all matches before the first is shown would be wasted
+        // Most clients want only a few results, so the first pass avoids collecting all matches.
         let mut seen = HashSet::new();
         for limit in [FIRST_MATCHES, usize::MAX] {
             let (candidates, all): (Vec<PersonEntry>, bool) = self.read(|index| {
                 let (found, all) = index.some_containing(&query.contains_any, limit);
                 (found.into_iter().cloned().collect(), all)
             });
-            // who came the first time does not come again
+            // The second pass skips the entries that the first pass visited.
             let once = all && seen.is_empty();
             let mut new = candidates.iter().filter(|entry| once || seen.insert(entry.id()));
             if !new.all(&mut show) || all {
@@ -600,12 +624,12 @@ impl Directory {
         }
     }
 
-    /// All domains, primary first.
+    /// Returns all domains, with the primary domain first.
     pub fn domains(&self) -> Vec<Arc<Domain>> {
         self.read(|index| index.domains())
     }
 
-    /// The domain of this name, main or alias, in any spelling.
+    /// Finds a domain by its name or an alias, in any spelling.
     pub fn domain_named(&self, name: &str) -> Option<Arc<Domain>> {
         let name = name::domain(name)?;
         self.read(|index| index.domains())
@@ -613,69 +637,69 @@ impl Directory {
             .find(|domain| domain.name == name || domain.aliases.contains(&name))
     }
 
-    /// All sources.
     pub fn sources(&self) -> Vec<Arc<SourceSpec>> {
         self.read(|index| index.configuration.sources.clone())
     }
 
-    /// All nodes.
+    /// Returns all nodes, including removed ones.
     pub fn nodes(&self) -> Vec<NodeInfo> {
         self.read(|index| index.configuration.nodes.clone())
     }
 
-    /// Whether there is no node but this one.
+    /// Returns whether this node is the only member of the cluster.
     pub fn is_alone(&self) -> bool {
         self.read(|index| index.configuration.nodes.iter().filter(|n| n.is_member()).count() < 2)
     }
 
-    /// All stores.
     pub fn stores(&self) -> Vec<StoreInfo> {
         self.read(|index| index.configuration.stores.clone())
     }
 
-    /// Invitations: open, used and expired ones.
+    /// Returns all invitations, including used and expired ones.
     pub fn invites(&self) -> Vec<Invite> {
         self.read(|index| index.configuration.invites.clone())
     }
 
-    /// Moves of mailboxes: all open ones, and the last finished ones; in no particular order.
+    /// Returns all unfinished mailbox moves and the most recently finished ones, in no particular
+    /// order.
     pub fn moves(&self) -> Vec<MailboxMove> {
         self.read(|index| index.moves.values().cloned().collect())
     }
 
-    /// One of [`Self::moves`].
+    /// Finds one of [`Self::moves`] by id.
     pub fn mailbox_move(&self, id: u128) -> Option<MailboxMove> {
         self.read(|index| index.moves.get(&id).cloned())
     }
 
-    /// Whether a store is gone for good with all that was in it: an administrator has removed its last replica.
+    /// Returns whether a store and its contents are permanently lost because an administrator
+    /// removed its last replica.
     pub fn is_lost(&self, store: StoreId) -> bool {
         self.read(|index| index.is_lost(store))
     }
 
-    /// Nodes that were removed.
     pub fn removed_nodes(&self) -> Vec<NodeInfo> {
         let mut nodes = self.nodes();
         nodes.retain(|node| !node.is_member());
         nodes
     }
 
-    /// The agreed level of the cluster; 1 before anything was agreed.
+    /// Returns the cluster level, which is 1 until a level has been agreed.
     pub fn level(&self) -> u32 {
         self.read(|index| index.configuration.level.max(1))
     }
 
-    /// Random number of the cluster, once level 2 is agreed.
+    /// Returns the cluster's random id, which exists from level 2.
     pub fn cluster_id(&self) -> Option<u128> {
         self.read(|index| index.configuration.cluster)
     }
 
-    /// Name of the cluster: that of its primary domain. Empty before the set-up.
+    /// Returns the cluster name, which is the name of the primary domain. It is empty before setup.
     pub fn cluster_name(&self) -> String {
         self.read(|index| index.primary().map(|domain| domain.name.clone()).unwrap_or_default())
     }
 
-    /// The store of the mailbox of a user, of the calendar of a room, or of a kept mailbox; `None` if there is none of them.
+    /// Returns the store that holds a user's mailbox, a room's calendar or a retained mailbox, or
+    /// `None` for any other id.
     pub fn store_of(&self, account: AccountId) -> Option<StoreId> {
         self.read(|index| match &index.view(account)?.kind {
             KindView::User(user) => Some(store_of(user.store)),
@@ -688,17 +712,19 @@ impl Directory {
         .or_else(|| self.store_of_kept(account))
     }
 
-    /// Rooms and things, each of which has a calendar.
+    /// Returns all rooms and equipment. Each has a calendar.
     pub fn rooms(&self) -> Vec<AccountId> {
         self.read(|index| index.rooms().collect())
     }
 
-    /// How many mailboxes a store has by the directory, whether the store answers or not.
+    /// Returns the number of mailboxes that the directory assigns to `store`. The store does not
+    /// need to be reachable.
     pub fn mailboxes(&self, store: StoreId) -> u64 {
         self.read(|index| index.mailboxes.get(&store).copied().unwrap_or(0))
     }
 
-    /// Value of an integer setting ([`crate::key`]), or its default. 0 for a name that is no integer setting.
+    /// Returns the value of an integer setting ([`crate::key`]), or its default. Returns 0 if `key`
+    /// is not an integer setting.
     pub fn integer(&self, key: &str) -> u64 {
         let is_integer = settings::spec(key)
             .is_some_and(|spec| matches!(spec.kind, SettingType::Integer { .. }));
@@ -706,12 +732,13 @@ impl Directory {
         self.setting(key).and_then(|value| value.parse().ok()).unwrap_or(0)
     }
 
-    /// Whether a setting that is true or false is true.
+    /// Returns the value of a Boolean setting.
     pub fn flag(&self, key: &str) -> bool {
         self.setting(key).as_deref() == Some("true")
     }
 
-    /// Value of a text setting, or its default. Empty for a name that is no text setting.
+    /// Returns the value of a text setting, or its default. Returns an empty string if `key` is not
+    /// a text setting.
     pub fn text(&self, key: &str) -> String {
         let text = self.read(|index| index.configuration.text(key));
         let of_networks =
@@ -722,30 +749,33 @@ impl Directory {
         }
     }
 
-    /// JSON of any setting, or its default; `None` if there is no such setting.
+    /// Returns the JSON value of any setting, or its default. Returns `None` if the setting does
+    /// not exist.
     pub fn setting(&self, key: &str) -> Option<String> {
         self.read(|index| index.configuration.setting(key))
     }
 
-    /// An encrypted blob.
+    /// Returns the encrypted blob stored under `name`.
     pub fn secret(&self, name: &str) -> Option<Arc<Vec<u8>>> {
         self.read(|index| index.configuration.secrets.get(name).cloned())
     }
 
-    /// A piece of sign-on state that has not expired at the present time.
+    /// Returns an ephemeral entry unless it has expired.
     pub fn ephemeral(&self, space: &str, key: &[u8]) -> Option<Arc<Vec<u8>>> {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.ephemeral(space, key, now))
     }
 
-    /// All pieces of sign-on state of a space that have not expired, with their keys, in no order.
+    /// Returns the unexpired ephemeral entries of a namespace with their keys, in no particular
+    /// order.
     pub fn ephemerals(&self, space: &str) -> Vec<(Vec<u8>, Arc<Vec<u8>>)> {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.ephemerals(space, now))
     }
 
-    /// Forgets all sign-on state that had expired by then. Readers pass it over anyway, by their own clocks; here the time has
-    /// to be one that no single wrong clock can make.
+    /// Purges all ephemeral entries that had expired by `before`. Readers already ignore expired
+    /// entries according to their own clocks. The caller must derive `before` so that no single
+    /// wrong clock can determine it.
     pub async fn forget_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
         let forget = Change::ForgetExpired(before);
         while self.level() >= forget.level() && self.read(|index| index.has_expired(before)) {
@@ -754,17 +784,17 @@ impl Directory {
         Ok(())
     }
 
-    /// A document.
     pub fn document(&self, space: Space, key: &[u8]) -> Option<Arc<str>> {
         self.read(|index| index.document(space, key))
     }
 
-    /// All documents of a space whose keys begin with `prefix`, in order of their keys.
+    /// Returns the documents in `space` whose keys start with `prefix`, in key order.
     pub fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
         self.read(|index| index.documents(space, prefix))
     }
 
-    /// The newest lines of the audit log before `before` (exclusive) that are wanted, newest first.
+    /// Returns the audit entries that match `predicate` and have a sequence number below `before`,
+    /// newest first.
     pub async fn audit(
         &self,
         before: Option<u64>,
@@ -775,7 +805,8 @@ impl Directory {
         let permit = self.inner.searching.clone().acquire_owned().await;
         let permit = permit.map_err(|error| ChangeError::Storage(error.to_string()))?;
         let read = self.inner.readers.read(move |db| {
-            // whoever asked may go away; the reader is busy until here all the same
+            // The caller may be cancelled, but the reader stays busy until this closure returns, so
+            // the closure holds the permit.
             let _permit = permit;
             read_audit(db, before, limit, wanted)
         });
@@ -783,8 +814,8 @@ impl Directory {
         read.map_err(|error| ChangeError::Storage(error.to_string()))
     }
 
-    /// Writes all of it, with everything that was agreed on before the call, into the new file `to`. Secrets in it stay sealed;
-    /// verifiers of passwords do not.
+    /// Writes the whole database to the new file `to`, including every change committed before the
+    /// call. Secrets in the copy stay encrypted, but password verifiers are not encrypted.
     pub async fn copy_to(&self, to: PathBuf) -> Result<(), ChangeError> {
         let barrier = self.inner.group.read_barrier().await;
         barrier.map_err(|error| ChangeError::Unavailable(error.to_string()))?;
@@ -798,32 +829,33 @@ impl Directory {
         &self.inner.readers
     }
 
-    /// Updates from now on.
+    /// Subscribes to future updates.
     pub fn updates(&self) -> broadcast::Receiver<Update> {
         self.inner.live.updates.subscribe()
     }
 
-    /// State of the domain group.
+    /// Returns the status of the domain group.
     pub fn status(&self) -> posthouse_cluster::GroupStatus {
         self.inner.group.status()
     }
 
-    /// Node that leads the domain group, where known.
+    /// Returns the leader of the domain group, if it is known.
     pub fn leader(&self) -> Option<posthouse_cluster::NodeId> {
         self.inner.group.status().leader
     }
 
-    /// Whether this node reaches a majority, as far as it knows: whether settings can be changed.
+    /// Returns whether this node believes that it can reach a quorum, which is required for
+    /// changes.
     pub fn has_quorum(&self) -> bool {
         self.inner.group.status().quorum
     }
 
-    /// The domain group.
+    /// Returns the domain group.
     pub fn group(&self) -> &Group {
         &self.inner.group
     }
 
-    /// What the node was given from outside: clock, randomness, tasks.
+    /// Returns the node's injected environment: its clock, random source and task spawner.
     pub fn environment(&self) -> &Environment {
         &self.inner.environment
     }

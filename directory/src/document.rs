@@ -1,92 +1,108 @@
-//! Documents: small JSON texts about accounts, sources and policies that are replicated and kept until they are removed.
+//! Documents: small replicated JSON values that describe accounts, sources and policies, and
+//! persist until they are removed.
 //!
-//! What accounts and sources are travels in structures whose shape is fixed by their encoding. Whatever came later is a
-//! document: JSON can grow without a new kind of command.
+//! Accounts and sources are encoded as structures with a fixed layout. All other data is stored in
+//! documents, because JSON can gain fields without a new command type.
 
 use serde::{Deserialize, Serialize};
 
-/// What documents are about. The order is the number on the wire: new ones come last.
+/// The namespace of a document. A variant's position is its tag on the wire, so new variants must
+/// be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Space {
-    /// Ways to sign on besides the password: application passwords, second factors, derived verifiers, certificates. Key: account,
-    /// then the credential's own id, 16 bytes each.
+    /// Credentials other than the password: app passwords, second factors, derived verifiers and
+    /// certificates. Key: account id, then credential id, 16 bytes each.
     Credential,
-    /// How a source is mapped beyond its [`crate::SourceSpec`]. Key: source.
+    /// Mapping options of a source in addition to its [`crate::SourceSpec`]. Key: source.
     SourceOptions,
-    /// What becomes of the mail of those who left. Key: account, or domain for what holds in it.
+    /// The handling of leavers' mail. Key: account, or domain for the domain's policy.
     LeaverPolicy,
-    /// Templates for new users. Key: the template's own id.
+    /// Templates for new users. Key: template id.
     Template,
-    /// Our machine account in a directory. Key: source.
+    /// The cluster's machine account in an external directory. Key: source.
     Machine,
-    /// From where a service may be used. Key: the rule's own id.
+    /// Rules that restrict the networks from which a service may be used. Key: rule id.
     AccessRule,
-    /// Who may act as somebody else. Key: account.
+    /// The right to act as another user. Key: account.
     Proxy,
-    /// What a user, or the members of a group, may send and receive: [`crate::MailLimits`]. Key: account. Level 6.
+    /// The [`crate::MailLimits`] of a user or of a group's members. Key: account. Level 6.
     MailLimits,
-    /// Who gets the mailbox of a user who is being removed. Key: account. From [`crate::Succession::LEVEL`] on.
+    /// The pending mailbox transfer of a user who is being removed. Key: account. Requires
+    /// [`crate::MailboxTransfer::LEVEL`].
     Succession,
-    /// Who may send as a group: [`crate::SendAs`]. Key: account. Level 7.
+    /// A group's [`crate::SendAs`] permission. Key: account. Level 7.
     SendAs,
-    /// What the source of an account says of its mail: [`crate::FromSource`]. Key: account. Level 8.
+    /// The [`crate::SourceAttributes`] of a mapped account. Key: account. Level 8.
     FromSource,
-    /// Who may write to an account, as an administrator decided it: [`crate::Writers`]. Key: account. Level 8.
+    /// The [`crate::SenderRestrictions`] that an administrator set. Key: account. Level 8.
     Writers,
-    /// Servers that take mail for outside: [`crate::Relay`]. Key: domain of the sender, or nought for all others. Level 9.
+    /// Relay hosts for outbound mail ([`crate::Relay`]). Key: sender domain, or the nil UUID for
+    /// the default. Level 9.
     Relay,
-    /// Servers that have the recipients of a domain that are not here: [`crate::Relay`]. Key: domain. Level 9.
+    /// The server that hosts a split domain's other recipients ([`crate::Relay`]). Key: domain.
+    /// Level 9.
     Elsewhere,
-    /// Whose mail is always or never wanted. Key: nought for all, domain or account. Level 9.
+    /// Sender allow and block lists. Key: account, domain, or the nil UUID for the global lists.
+    /// Level 9.
     SenderList,
-    /// What the administrator has decided about mail from outside. Key: nought. Level 9.
+    /// The administrator's rules for inbound mail. Key: the nil UUID. Level 9.
     MailRules,
-    /// Scripts that sort mail (Sieve). Key: account, domain or nought for all, then the script's own id, 16 bytes each. Level 9.
+    /// Sieve scripts. Key: account, domain or the nil UUID for global scripts, then script id, 16
+    /// bytes each. Level 9.
     Script,
-    /// Networks with a name. Key: the name. Level 9.
+    /// Named network groups. Key: name. Level 9.
     Networks,
-    /// Times with a name: [`crate::TimeRange`]. Key: the name. Level 9.
+    /// Named time ranges ([`crate::TimeRange`]). Key: name. Level 9.
     Times,
-    /// Where mail waits until it is asked for: [`crate::Pickup`]. Key: its own id. Level 9.
+    /// Servers that are polled with ETRN ([`crate::EtrnServer`]). Key: entry id. Level 9.
     Pickup,
-    /// Who sees a folder of somebody else: [`crate::Share`]. Key: owner, the folder's number (8 bytes), then who. Level 10.
+    /// Folder shares ([`crate::Share`]). Key: owner, folder id (8 bytes), then grantee. Level 10.
     Share,
-    /// The store with the calendar of a room or thing, if that is not the first one. Key: account. Level 10.
+    /// The store that holds a resource's calendar, unless it is the first store. Key: account.
+    /// Level 10.
     RoomStore,
-    /// Who acts in the name of an account: [`crate::Deputy`]. Key: that account, then who. Level 10.
+    /// Delegations ([`crate::Delegate`]). Key: owner, then delegate. Level 10.
     Deputy,
-    /// Whether somebody's programs show a folder of somebody else. Key: viewer, the folder's number (8 bytes), then its owner. Level 10.
+    /// Subscriptions to other users' folders. Key: viewer, folder id (8 bytes), then owner.
+    /// Level 10.
     Subscription,
-    /// The terms of a room or thing: [`crate::Booking`]. Key: account. Level 10.
+    /// A resource's [`crate::BookingPolicy`]. Key: account. Level 10.
     Booking,
-    /// A calendar that is read without a sign-on: [`crate::Publication`]. Key: owner, then the folder's number (8 bytes). Level 10.
+    /// Calendars that can be read without authentication ([`crate::Publication`]). Key: owner, then
+    /// folder id (8 bytes). Level 10.
     Publication,
-    /// A name, an address and a signature that somebody writes with (RFC 8621 §6). Key: account, then its own id. Level 11.
+    /// Sender identities, each with a name, an address and a signature (RFC 8621 §6). Key: account,
+    /// then identity id. Level 11.
     Identity,
-    /// How somebody wants the pages for mail. Key: account. Level 11.
+    /// A user's webmail preferences. Key: account. Level 11.
     Preferences,
-    /// What the pages for mail look like, and what users may do there. Key: domain, or nought for all others. Level 11.
+    /// Webmail branding and user permissions. Key: domain, or the nil UUID for the global settings.
+    /// Level 11.
     Appearance,
-    /// How long what was deleted can be got back, and what is cleaned out by age: [`crate::Keeping`]. Key: nought for all, domain or account. Level 12.
+    /// Retention policies ([`crate::RetentionPolicy`]). Key: account, domain, or the nil UUID for
+    /// the global policy. Level 12.
     Keeping,
-    /// The mailbox of a user who was removed: [`crate::KeptMailbox`]. Key: the account that it had. Level 12.
+    /// The mailboxes of removed users ([`crate::RetainedMailbox`]). Key: the former account id.
+    /// Level 12.
     KeptMailbox,
-    /// What is archived, for how long, and where it lies. Key: nought for the rules, else an id of its own. Level 12.
+    /// The archive's scope, retention periods and location. Key: the nil UUID for the rules,
+    /// otherwise an entry id. Level 12.
     Archive,
-    /// Mail that must not be erased. Key: its own id. Level 12.
+    /// Holds on mail that must not be erased. Key: hold id. Level 12.
     Hold,
-    /// Who may search the archive. Key: account. Level 12.
+    /// The right to search the archive. Key: account. Level 12.
     ArchiveRight,
-    /// Where backups go, and when. Key: its own id. Level 12.
+    /// Backup targets and schedules. Key: plan id. Level 12.
     BackupPlan,
-    /// A move from another server or from files. Key: its own id, then that of a person. Level 12.
+    /// Migrations from another server or from files. Key: migration id, then the id of a migration
+    /// user. Level 12.
     Migration,
-    /// A user whose mail still goes to the other server of the domain. Key: account. Level 12.
+    /// Users whose mail is still routed to the other server of a split domain. Key: account.
+    /// Level 12.
     NotSwitched,
 }
 
 impl Space {
-    /// All of them.
     pub const ALL: &[Self] = &[
         Self::Credential,
         Self::SourceOptions,
@@ -213,7 +229,7 @@ impl Space {
         }
     }
 
-    /// Agreed level from which on there may be documents of it.
+    /// Returns the minimum cluster level at which documents may be written to this space.
     pub(crate) const fn level(self) -> u32 {
         match self {
             Self::MailLimits => 6,
@@ -252,7 +268,8 @@ impl Space {
         Self::ALL.iter().copied().find(|space| space.key() == key)
     }
 
-    /// Whether keys begin with an account's id, so that the document goes when the account goes.
+    /// Returns whether keys start with an account id, in which case the documents are removed with
+    /// the account.
     pub(crate) const fn is_of_accounts(self) -> bool {
         matches!(
             self,
@@ -280,7 +297,8 @@ impl Space {
         )
     }
 
-    /// Whether keys begin with a source's id, so that the document goes when the source goes.
+    /// Returns whether keys start with a source id, in which case the documents are removed with
+    /// the source.
     pub(crate) const fn is_of_sources(self) -> bool {
         matches!(self, Self::SourceOptions | Self::Machine)
     }

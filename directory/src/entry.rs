@@ -1,5 +1,7 @@
-//! Accounts as the index holds them: each is packed into one piece of memory, which is a fifth of what it takes when every
-//! text is on its own. Searches and mail read it in place, by an [`AccountView`]; who needs the whole account has a copy made.
+//! The in-memory representation of accounts in the index. Each account is packed into one
+//! allocation, which takes a fifth of the memory of separately allocated strings. Searches and
+//! address resolution read it in place through an [`AccountView`]; callers that need a full account
+//! unpack a copy.
 
 use std::sync::Arc;
 
@@ -12,27 +14,28 @@ use crate::{
     leaver,
 };
 
-/// An account with its addresses spelled out, packed. Cheap to clone.
+/// A packed account with its fully qualified addresses. It is cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PersonEntry(Arc<[u8]>);
 
-/// What is packed with postcard; the ids of a group's members follow it, 16 bytes each, so that nobody has to pass them who
-/// only wants the group's name. Read as [`AccountView`], which has the same fields in the same order.
+/// The postcard-encoded part of an entry. A group's member ids follow it, 16 bytes each, so that
+/// reading the group's name does not require skipping them. It is decoded as [`AccountView`], which
+/// must have the same fields in the same order.
 #[derive(Serialize, Deserialize)]
 struct Packed {
-    /// A line each.
+    /// The fully qualified addresses, one per line.
     addresses: String,
     account: Account,
     nickname: String,
 }
 
 impl PersonEntry {
-    /// Packs an account. `addresses` are all that it has, the one that is shown first.
+    /// Packs an account. `addresses` lists all of its addresses, with the primary address first.
     pub fn new(account: Account, addresses: &[String]) -> Self {
         Self::with_nickname(account, addresses, "")
     }
 
-    /// The same of somebody who is also found by a short name.
+    /// Packs an account that can also be found by a nickname.
     pub(crate) fn with_nickname(
         mut account: Account,
         addresses: &[String],
@@ -44,31 +47,31 @@ impl PersonEntry {
         };
         let nickname = nickname.to_owned();
         let packed = Packed { addresses: addresses.join("\n"), account, nickname };
-        // fails only for types that do not know their length, which an account has none of
+        // Serialisation fails only for sequences of unknown length, and an account has none.
         let mut bytes = postcard::to_allocvec(&packed).unwrap_or_default();
         members.iter().for_each(|member| bytes.extend_from_slice(member.0.as_bytes()));
         Self(bytes.into())
     }
 
-    /// What is packed here, read in place.
+    /// Decodes the entry without copying its strings.
     pub fn view(&self) -> AccountView<'_> {
         let read = postcard::take_from_bytes::<AccountView<'_>>(&self.0);
         read.map(|(view, members)| AccountView { members, ..view }).unwrap_or_default()
     }
 
-    /// [`AccountView::id`].
     pub fn id(&self) -> AccountId {
         self.name_and_id().1
     }
 
-    /// What entries are ordered by: [`AccountView::name`] and [`AccountView::id`], without the rest.
+    /// Decodes only the sort key: [`AccountView::name`] and [`AccountView::id`].
     pub(crate) fn name_and_id(&self) -> (&str, AccountId) {
         type First<'a> = (&'a str, AccountId, DomainId, &'a str);
         let read = postcard::take_from_bytes::<First<'_>>(&self.0);
         read.map(|((_, id, _, name), _)| (name, id)).unwrap_or_default()
     }
 
-    /// A copy of the whole account; `None` never happens with what was packed here.
+    /// Unpacks a copy of the full account. The result is never `None` for an entry packed by this
+    /// module.
     pub fn account(&self) -> Option<Account> {
         let (Packed { mut account, .. }, rest) = postcard::take_from_bytes(&self.0).ok()?;
         if let Kind::Group(group) = &mut account.kind {
@@ -89,71 +92,56 @@ fn ids(bytes: &[u8]) -> impl ExactSizeIterator<Item = AccountId> + Clone {
     ids.iter().map(|id| AccountId(Uuid::from_bytes(*id)))
 }
 
-/// An [`Account`] whose texts are borrowed.
+/// An [`Account`] with borrowed strings.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct AccountView<'a> {
     spelled: &'a str,
-    /// [`Account::id`].
     pub id: AccountId,
-    /// [`Account::domain`].
     pub domain: DomainId,
-    /// [`Account::name`].
     pub name: &'a str,
-    /// [`Account::display_name`].
     pub display_name: &'a str,
-    /// [`Account::addresses`]; [`AccountView::addresses`] has them spelled out.
+    /// [`Account::addresses`] as stored. [`AccountView::addresses`] returns them fully qualified.
     #[serde(borrow)]
     pub(crate) given: Vec<&'a str>,
-    /// [`Account::origin`].
     pub origin: OriginView<'a>,
-    /// [`Account::state`].
     pub state: StateView<'a>,
-    /// [`Account::published`].
     pub published: bool,
-    /// [`Account::description`].
     pub description: &'a str,
-    /// [`Account::kind`].
     pub kind: KindView<'a>,
-    /// [`Account::created`].
     pub created: Timestamp,
-    /// [`Account::changed`].
     pub changed: Timestamp,
-    /// Short name by which people are found besides; mostly empty.
+    /// An additional short name for searches. It is usually empty.
     pub nickname: &'a str,
-    /// Ids of a group's members.
+    /// The packed ids of a group's members.
     #[serde(skip)]
     members: &'a [u8],
 }
 
-/// An [`crate::Origin`], borrowed.
+/// A borrowed [`crate::AccountOrigin`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 pub enum OriginView<'a> {
-    /// It lives only here.
     #[default]
     Local,
-    /// It is mapped from a source.
     Mapped {
-        /// Which.
         source: SourceId,
-        /// What the account is known by there.
+        /// The entry's immutable identifier in the source.
         key: &'a [u8],
-        /// Distinguished name at the last reading.
+        /// The distinguished name as of the last sync.
         dn: &'a str,
     },
 }
 
-/// A [`crate::State`], borrowed.
+/// A borrowed [`crate::AccountState`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 pub enum StateView<'a> {
-    /// It may be used.
     #[default]
     Enabled,
-    /// It may not, for this cause.
+    /// The account is disabled for the given reason.
     Disabled(&'a str),
 }
 
 impl StateView<'_> {
-    /// As [`State::is_in_use`].
+    /// See [`AccountState::is_in_use`].
     pub fn is_in_use(&self) -> bool {
         matches!(self, Self::Enabled | Self::Disabled(State::SHARED | State::LINKED))
     }
@@ -168,19 +156,15 @@ impl From<StateView<'_>> for State {
     }
 }
 
-/// A [`Kind`], borrowed.
+/// A borrowed [`AccountKind`].
 #[derive(Clone, Debug, Deserialize)]
 pub enum KindView<'a> {
-    /// Somebody with a mailbox.
     #[serde(borrow)]
     User(UserView<'a>),
-    /// Somebody without one.
     Contact(PersonView<'a>),
-    /// Many; who they are says [`AccountView::members`].
+    /// A group. [`AccountView::members`] returns its members.
     Group(GroupView),
-    /// A pattern that stands for others.
     Alias(AliasView<'a>),
-    /// A room or a thing.
     Resource(ResourceView<'a>),
 }
 
@@ -190,7 +174,7 @@ impl Default for KindView<'_> {
     }
 }
 
-/// A [`crate::User`], borrowed.
+/// A borrowed [`crate::User`].
 #[derive(Clone, Debug, Default, Deserialize)]
 #[expect(missing_docs, reason = "the same fields as those of User")]
 pub struct UserView<'a> {
@@ -206,7 +190,7 @@ pub struct UserView<'a> {
     pub store: Option<StoreId>,
 }
 
-/// A text that is passed over.
+/// A string that is skipped during decoding.
 #[derive(Clone, Copy, Debug)]
 struct Unread;
 
@@ -219,21 +203,21 @@ impl<'de> Deserialize<'de> for Unread {
 /// A [`crate::GroupInfo`] without the members.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct GroupView {
-    /// Always empty: they are packed apart.
+    /// Always empty, because the members are packed separately.
     _members: Vec<AccountId>,
-    /// Rights that members get.
+    /// The rights that the group grants to its members.
     pub rights: Rights,
 }
 
-/// A [`crate::AliasInfo`], borrowed.
+/// A borrowed [`crate::AliasInfo`].
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct AliasView<'a> {
-    /// Full addresses, or names in the alias' own domain.
+    /// Full addresses, or names in the domain of the alias.
     #[serde(borrow)]
     pub targets: Vec<&'a str>,
 }
 
-/// A [`crate::ResourceInfo`], borrowed.
+/// A borrowed [`crate::ResourceInfo`].
 #[derive(Clone, Debug, Default, Deserialize)]
 #[expect(missing_docs, reason = "the same fields as those of ResourceInfo")]
 pub struct ResourceView<'a> {
@@ -244,17 +228,18 @@ pub struct ResourceView<'a> {
 }
 
 impl<'a> AccountView<'a> {
-    /// All addresses, the one that is shown first.
+    /// Returns all addresses, with the primary address first.
     pub fn addresses(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.spelled.split_terminator('\n')
     }
 
-    /// The address that is shown; empty if there is none.
+    /// Returns the primary address, or an empty string if the account has none.
     pub fn mail(&self) -> &'a str {
         self.addresses().next().unwrap_or_default()
     }
 
-    /// Whether the address book shows it: published, in use, no alias. Groups of a directory that have no address are there for rights.
+    /// Returns whether the address book lists the account: it must be published, in use and not an
+    /// alias. Mapped groups without an address are omitted because they exist only to grant rights.
     pub fn is_shown(&self) -> bool {
         let has_place = match self.kind {
             KindView::Alias(_) => false,
@@ -264,7 +249,7 @@ impl<'a> AccountView<'a> {
         self.published && self.state.is_in_use() && has_place
     }
 
-    /// The user's part, if it is a user.
+    /// Returns the user-specific data if the account is a user.
     pub fn user(&self) -> Option<&UserView<'a>> {
         match &self.kind {
             KindView::User(user) => Some(user),
@@ -272,7 +257,7 @@ impl<'a> AccountView<'a> {
         }
     }
 
-    /// What there is to say of somebody: of users and contacts. Of others it is empty.
+    /// Returns the personal details of a user or contact. They are empty for other kinds.
     pub fn person(&self) -> PersonView<'a> {
         match &self.kind {
             KindView::User(user) => user.person,
@@ -283,18 +268,18 @@ impl<'a> AccountView<'a> {
         }
     }
 
-    /// Members of a group: users, groups, contacts. Others have none.
+    /// Returns the members of a group. Other kinds have none.
     pub fn members(&self) -> impl ExactSizeIterator<Item = AccountId> + use<'a> {
         ids(self.members)
     }
 
-    /// As [`Account::has_left`].
+    /// See [`Account::has_left`].
     pub(crate) fn has_left(&self, now: Timestamp) -> bool {
         let in_use = self.state.is_in_use();
         self.user().is_some_and(|user| leaver::has_left(in_use, user.expires, now))
     }
 
-    /// What it is, as a word: [`crate::Listing::kind`].
+    /// Returns the name of the kind, as used by [`crate::AccountFilter::kind`].
     pub(crate) fn kind_name(&self) -> &'static str {
         match self.kind {
             KindView::User(_) => "user",
@@ -305,7 +290,7 @@ impl<'a> AccountView<'a> {
         }
     }
 
-    /// Rights that it has itself, or gives.
+    /// Returns the rights that a user has directly or that a group grants.
     pub(crate) fn own_rights(&self) -> Rights {
         match &self.kind {
             KindView::User(user) => user.rights,
@@ -354,7 +339,7 @@ mod tests {
         }
     }
 
-    /// One of each kind, with something in every field.
+    /// Returns one account of each kind, with every field populated.
     fn accounts() -> Vec<Account> {
         let resource = ResourceInfo {
             kind: ResourceKind::Equipment,

@@ -1,26 +1,27 @@
-//! What a directory says about the mail of an account besides the account itself: Exchange keeps such things there.
+//! Mail attributes that an external directory defines in addition to the account itself. Exchange
+//! stores these in Active Directory.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Change, Sid, Space};
 
-/// What the source of a mapped account says of its mail. Kept beside the account, so that what accounts are on the wire stays.
+/// The mail attributes that the source defines for a mapped account. They are stored as a separate
+/// document so that the wire format of accounts does not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FromSource {
-    /// Its address book does not show it.
+    /// Whether the source hides the account from its address book.
     #[serde(skip_serializing_if = "is_default")]
     pub hidden: bool,
-    /// Short name by which people are found, if it is another than the login name.
+    /// A short name for searches, if it differs from the login name.
     #[serde(skip_serializing_if = "is_default")]
     pub nickname: String,
-    /// Who may write to it.
     #[serde(skip_serializing_if = "is_default")]
     pub writers: Writers,
-    /// Where its mail goes instead.
+    /// The forwarding configured in the source.
     #[serde(skip_serializing_if = "is_default")]
     pub forward: Option<Forward>,
-    /// Users, and groups whose members, open it: it is a shared mailbox.
+    /// The users and groups that can open the account as a shared mailbox.
     #[serde(skip_serializing_if = "is_default")]
     pub delegates: Vec<AccountId>,
     /// The `objectSid` of an Active Directory user. Kerberos and NTLM logins are mapped by it.
@@ -31,38 +32,37 @@ pub struct FromSource {
     pub outranked: Vec<String>,
 }
 
-/// Who may write to the addresses of an account; by default everybody.
+/// Restrictions on who may send mail to an account. The default allows everyone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Writers {
-    /// Only who has signed on here.
+    /// Whether senders must have authenticated with this cluster.
     #[serde(skip_serializing_if = "is_default")]
     pub inside: bool,
-    /// Only these users, and members of these groups. An empty list: nobody.
+    /// If set, only these users and the members of these groups may send. An empty list allows
+    /// nobody.
     #[serde(skip_serializing_if = "is_default")]
     pub only: Option<Vec<AccountId>>,
-    /// None of these.
+    /// These users and the members of these groups may not send.
     #[serde(skip_serializing_if = "is_default")]
     pub never: Vec<AccountId>,
 }
 
-/// Where the mail of an account goes.
+/// The forwarding of an account's mail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forward {
-    /// To whom.
     pub to: ForwardTo,
-    /// Whether its own mailbox gets it, too.
+    /// Whether the account's own mailbox also receives a copy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub copy: bool,
 }
 
-/// Who gets forwarded mail.
+/// The destination of forwarded mail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ForwardTo {
-    /// An account of ours: a user, a contact, a group.
+    /// A user, contact or group in this directory.
     Account(AccountId),
-    /// An address.
     Address(String),
 }
 
@@ -80,20 +80,21 @@ fn document<T: Serialize + Default + PartialEq>(
 }
 
 impl FromSource {
-    /// The change that writes it down. From level 8 on.
+    /// Returns the change that stores these attributes. Requires level 8.
     pub fn set(&self, account: AccountId) -> Change {
         document(Space::FromSource, account, self)
     }
 }
 
 impl Writers {
-    /// The change by which an administrator decides it, whatever the source says; `None`: what the source says. From level 8 on.
+    /// Returns the change that overrides the source's restrictions, or reverts to them for `None`.
+    /// Requires level 8.
     pub fn set(account: AccountId, writers: Option<&Self>) -> Change {
         let value = writers.and_then(|writers| serde_json::to_string(writers).ok());
         Change::PutDocument { space: Space::Writers, key: account.0.as_bytes().to_vec(), value }
     }
 
-    /// Whether everybody may.
+    /// Returns whether everyone may send to the account.
     pub fn is_open(&self) -> bool {
         is_default(self)
     }

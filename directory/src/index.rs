@@ -1,4 +1,4 @@
-//! Everything that lookups need, in memory. Follows the database; decides nothing.
+//! The in-memory index that serves all lookups. It mirrors the database and performs no validation.
 
 mod addresses;
 mod arena;
@@ -36,7 +36,7 @@ use names::{ByName, Holders, Named, Names};
 use pattern::Patterns;
 use sharing::Sharing;
 
-/// Settings and the other small tables.
+/// The settings and the other small tables.
 #[derive(Default)]
 pub(crate) struct Configuration {
     pub(crate) settings: BTreeMap<String, String>,
@@ -45,65 +45,69 @@ pub(crate) struct Configuration {
     pub(crate) nodes: Vec<NodeInfo>,
     pub(crate) stores: Vec<StoreInfo>,
     pub(crate) invites: Vec<Invite>,
-    /// Agreed level.
+    /// The cluster level.
     pub(crate) level: u32,
-    /// Random number of the cluster.
+    /// The cluster's random id.
     pub(crate) cluster: Option<u128>,
     pub(crate) collisions: Vec<Collision>,
 }
 
 impl Configuration {
-    /// JSON of a setting, or its default; `None` if there is no such setting.
+    /// Returns the JSON value of a setting, or its default. Returns `None` if the setting does not
+    /// exist.
     pub(crate) fn setting(&self, key: &str) -> Option<String> {
         let set = || self.settings.get(key).cloned();
         settings::spec(key).map(|spec| set().unwrap_or_else(|| spec.default.to_owned()))
     }
 
-    /// Value of a text setting, or its default. Empty for a name that is no text setting.
+    /// Returns the value of a text setting, or its default. Returns an empty string if `key` is not
+    /// a text setting.
     pub(crate) fn text(&self, key: &str) -> String {
         self.setting(key).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
     }
 }
 
-/// A value and when it may be forgotten.
+/// A value and its expiry time.
 type Ephemeral = (Arc<Vec<u8>>, Timestamp);
 
-/// The index of one state of the directory.
+/// The in-memory index of the directory's current state.
 #[derive(Default)]
 pub(crate) struct Index {
     domains: BTreeMap<DomainId, Arc<Domain>>,
     domain_names: HashMap<String, DomainId>,
     entries: HashMap<AccountId, PersonEntry>,
-    /// Users, contacts, groups and resources by the places that they were given: domain and local part.
+    /// Users, contacts, groups and resources, keyed by the domain and local part of their assigned
+    /// addresses.
     mail: Names,
-    /// Mapped users by the places of their names, where those were not given to them: see [`Index::holders`].
+    /// Mapped users, keyed by the implicit address formed from their name. See
+    /// [`Index::recipients`].
     called: Names,
-    /// Aliases of exactly this name, by domain and local part.
+    /// Non-wildcard aliases, keyed by domain and local part.
     aliases: Names,
-    /// Addresses of contacts, and others with accents, as they are searched by.
+    /// Contact addresses and non-ASCII addresses, keyed by their search form.
     elsewhere: Names,
     patterns: HashMap<DomainId, Patterns>,
     logins: Names,
     principals: Names,
-    /// Accounts by [`FromSource::sid`].
+    /// Accounts, keyed by [`SourceAttributes::sid`].
     sids: Names,
-    /// Mapped accounts by source and key.
+    /// Mapped accounts, keyed by source and source key.
     mapped: Names,
     of_source: HashMap<SourceId, BTreeSet<AccountId>>,
     groups_of: Holders<AccountId>,
-    /// Users and groups that have or give full rights.
+    /// Users that have full rights, and groups that grant them.
     full: BTreeSet<AccountId>,
     by_name: BTreeSet<ByName>,
     arena: Arena,
     pub(crate) configuration: Configuration,
     pub(crate) moves: BTreeMap<u128, MailboxMove>,
-    /// How many each store has.
+    /// The number of mailboxes in each store.
     pub(crate) mailboxes: BTreeMap<StoreId, u64>,
     ephemerals: HashMap<String, HashMap<Vec<u8>, Ephemeral>>,
     documents: BTreeMap<Space, BTreeMap<Vec<u8>, Arc<str>>>,
-    /// Addresses of mapped accounts that do not come from their source.
+    /// The addresses of mapped accounts that do not come from their source.
     pub(crate) kept: HashMap<AccountId, Vec<String>>,
-    /// Documents of [`Space::FromSource`], read.
+    /// The parsed documents of [`DocumentSpace::SourceAttributes`].
     from_source: HashMap<AccountId, FromSource>,
     sharing: Sharing,
 }
@@ -115,7 +119,7 @@ impl DomainNames for Index {
 }
 
 impl Index {
-    /// Sets the domains of a new index, before any account.
+    /// Sets the domains of a new index. It must be called before any account is added.
     pub(crate) fn set_domains(&mut self, domains: Vec<Domain>) {
         for domain in domains {
             for name in std::iter::once(&domain.name).chain(&domain.aliases) {
@@ -130,7 +134,7 @@ impl Index {
         let stores = &self.configuration.stores;
         match stores.iter().find(|known| known.id == store) {
             Some(known) => known.replicas.is_empty(),
-            // one with a higher number than all may be too new for this node
+            // A store whose id is higher than all known ids may simply be too new for this node.
             None => {
                 stores.iter().any(|known| known.id > store)
                     || self.moves.values().any(|one| one.to == store || one.from == store)
@@ -138,7 +142,6 @@ impl Index {
         }
     }
 
-    /// Replaces settings and the like.
     pub(crate) fn set_configuration(&mut self, configuration: Configuration) {
         self.configuration = configuration;
     }
@@ -151,13 +154,14 @@ impl Index {
         self.spell_again(&places, id);
     }
 
-    /// Removes an account, if it is there.
+    /// Removes an account if it exists.
     pub(crate) fn remove_account(&mut self, id: AccountId) {
         let places = self.take_out(id);
         self.spell_again(&places, id);
     }
 
-    /// Mapped users who are called like one of these places have it as their address, or no longer.
+    /// Re-indexes the mapped users whose names match one of `local_addresses`, because they may
+    /// have gained or lost their implicit address.
     fn spell_again(&mut self, places: &[(DomainId, String)], but: AccountId) {
         for (domain, local) in places {
             let called = self.called.get((*domain, local.as_str())).to_vec();
@@ -170,8 +174,9 @@ impl Index {
         }
     }
 
-    /// Who gets mail by a name in a domain: whom it was given to, and the mapped user who is called so, unless it was given to somebody
-    /// else. A group that was made here gets mail beside users of its name.
+    /// Returns the accounts that receive mail at a local address: those to which it is assigned,
+    /// and the mapped user of that name unless it is assigned to another account. A local group
+    /// shares an address with the user of the same name.
     pub(crate) fn holders(
         &self,
         domain: DomainId,
@@ -185,7 +190,8 @@ impl Index {
         given.iter().chain(called).copied()
     }
 
-    /// Whether a place was given to somebody who does not share it with the user of that name.
+    /// Returns whether an address is assigned to an account that does not share it with the user of
+    /// that name.
     fn is_given(&self, domain: DomainId, local: &str) -> bool {
         self.mail.get((domain, local)).iter().any(|id| !self.is_own_group(*id))
     }
@@ -196,7 +202,7 @@ impl Index {
         })
     }
 
-    /// Puts an account in that is not there, and says which places it is given.
+    /// Indexes an account that is not yet in the index, and returns its assigned addresses.
     fn put_in(&mut self, account: Account) -> Vec<(DomainId, String)> {
         let id = account.id;
         let addresses = spelled(&account, self);
@@ -244,7 +250,7 @@ impl Index {
         places
     }
 
-    /// Takes an account out, and says which places it was given.
+    /// Removes an account from all lookup tables, and returns its assigned addresses.
     fn take_out(&mut self, id: AccountId) -> Vec<(DomainId, String)> {
         let Some(entry) = self.entries.remove(&id) else { return Vec::new() };
         self.arena.remove(id);
@@ -321,13 +327,13 @@ impl Index {
         present.map(|(key, (value, _))| (key.clone(), value.clone())).collect()
     }
 
-    /// Whether a piece of sign-on state had expired by then.
+    /// Returns whether any ephemeral entry had expired by `before`.
     pub(crate) fn has_expired(&self, before: Timestamp) -> bool {
         let mut all = self.ephemerals.values().flat_map(HashMap::values);
         all.any(|(_, expires)| *expires <= before)
     }
 
-    /// `None` removes it.
+    /// Stores a document, or removes it if `text` is `None`.
     pub(crate) fn put_document(&mut self, space: Space, key: Vec<u8>, text: Option<String>) {
         if space == Space::FromSource
             && let Ok(id) = Uuid::from_slice(&key)
@@ -364,7 +370,7 @@ impl Index {
         }
     }
 
-    /// Documents of a space whose keys begin with `prefix`, in order of the keys.
+    /// Returns the documents in `space` whose keys start with `prefix`, in key order.
     pub(crate) fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
         let Some(documents) = self.documents.get(&space) else { return Vec::new() };
         documents
@@ -382,12 +388,12 @@ impl Index {
         self.entries.get(&id)
     }
 
-    /// Rooms and things.
+    /// Returns all rooms and equipment.
     pub(crate) fn rooms(&self) -> impl Iterator<Item = AccountId> {
         self.sharing.rooms.iter().copied()
     }
 
-    /// An account, read in place.
+    /// Returns a borrowed view of an account.
     pub(crate) fn view(&self, id: AccountId) -> Option<AccountView<'_>> {
         self.entry(id).map(PersonEntry::view)
     }
@@ -401,7 +407,7 @@ impl Index {
         ids.filter_map(|id| self.entry(*id).cloned()).collect()
     }
 
-    /// All domains, primary first, then by name.
+    /// Returns all domains, with the primary domain first and the others sorted by name.
     pub(crate) fn domains(&self) -> Vec<Arc<Domain>> {
         let mut domains: Vec<_> = self.domains.values().cloned().collect();
         domains.sort_by(|a, b| (!a.primary, &a.name).cmp(&(!b.primary, &b.name)));
@@ -416,27 +422,27 @@ impl Index {
         self.domains.get(&id)
     }
 
-    /// The user of this name or address in a domain, not through groups, aliases or wildcards.
+    /// Finds the user who owns an address, without expanding groups, aliases or wildcards.
     fn user_at(&self, domain: DomainId, local: &str) -> Option<AccountView<'_>> {
         let mut accounts = self.holders(domain, local).filter_map(|id| self.view(id));
         accounts.find(|account| account.user().is_some())
     }
 
-    /// The user who is called so, whoever has the address.
+    /// Finds the user with this name, regardless of which account owns the matching address.
     pub(crate) fn user_called(&self, domain: DomainId, name: &str) -> Option<AccountView<'_>> {
         let ids = self.called.get((domain, name)).iter().chain(self.mail.get((domain, name)));
         let mut accounts = ids.filter_map(|id| self.view(*id));
         accounts.find(|one| one.user().is_some() && one.domain == domain && one.name == name)
     }
 
-    /// The user that signs on by this name. Other names of a domain are for mail only.
+    /// Finds the user who logs in with this name. Domain aliases apply only to mail, not to logins.
     pub(crate) fn login(&self, name: &str) -> Option<&PersonEntry> {
         let by_address = match name.contains('@') {
             true => name::split(name).and_then(|(local, host)| {
                 let domain = self.domain(self.domain_named(&host)?)?;
                 (domain.name == host).then(|| self.user_at(domain.id, &local)).flatten()
             }),
-            // a name without a domain is no address
+            // An unqualified name is matched as a user name first, and only then as an address.
             false => self.primary().and_then(|domain| {
                 let name = name::local(name)?;
                 self.user_called(domain.id, &name).or_else(|| self.user_at(domain.id, &name))
@@ -454,12 +460,12 @@ impl Index {
         self.sids.get(sid)
     }
 
-    /// Groups that the account is in, nested ones too, disabled ones not.
+    /// Returns the enabled groups that contain the account, directly or through nesting.
     pub(crate) fn groups(&self, account: AccountId) -> BTreeSet<AccountId> {
         self.groups_where(account, |group| group.state == StateView::Enabled)
     }
 
-    /// Groups that the account is in, nested and disabled ones too.
+    /// Returns all groups that contain the account, including nested and disabled ones.
     pub(crate) fn memberships(&self, account: AccountId) -> BTreeSet<AccountId> {
         self.groups_where(account, |_| true)
     }
@@ -482,7 +488,7 @@ impl Index {
         found
     }
 
-    /// Own rights and those of groups: the strongest.
+    /// Returns the strongest of the user's own rights and those of the user's groups.
     pub(crate) fn rights(&self, account: AccountId) -> Rights {
         let own = self.view(account).filter(|account| account.user().is_some());
         let Some(own) = own.map(|account| account.own_rights()) else { return Rights::None };
@@ -491,7 +497,7 @@ impl Index {
         given.fold(own, Rights::max)
     }
 
-    /// Enabled users with full rights.
+    /// Returns the enabled users that have full rights.
     pub(crate) fn administrators(&self) -> BTreeSet<AccountId> {
         let mut found = BTreeSet::new();
         let mut seen = BTreeSet::new();
@@ -512,17 +518,19 @@ impl Index {
         found
     }
 
-    /// Entries whose name, mail or phone contains one of the texts; all, if there is none. In no order.
+    /// Returns the entries whose name, address or telephone number contains one of `needles`, in no
+    /// particular order. Returns all entries if `needles` is empty.
     pub(crate) fn containing(&self, any: &[String]) -> Vec<&PersonEntry> {
         self.some_containing(any, usize::MAX).0
     }
 
-    /// How many entries [`Index::containing`] looks at, at most.
+    /// Returns an upper bound on the number of entries that [`Index::search`] examines.
     pub(crate) fn effort(&self, any: &[String]) -> usize {
         if any.is_empty() { self.entries.len() } else { self.arena.effort(any) }
     }
 
-    /// As [`Index::containing`], but stops after about `limit`; whether these are all.
+    /// Works like [`Index::search`], but stops after about `limit` matches. The flag tells whether
+    /// the result is complete.
     pub(crate) fn some_containing(
         &self,
         any: &[String],
@@ -536,7 +544,7 @@ impl Index {
         (found.into_iter().filter_map(|id| self.entries.get(&id)).collect(), all)
     }
 
-    /// Entries that have one of these addresses, each once.
+    /// Returns the entries that have one of these addresses, without duplicates.
     pub(crate) fn with_addresses(&self, addresses: &[String]) -> Vec<PersonEntry> {
         let mut ids = BTreeSet::new();
         for (local, host) in addresses.iter().filter_map(|address| name::split(address)) {
@@ -548,7 +556,8 @@ impl Index {
         ids.iter().filter_map(|id| self.entries.get(id).cloned()).collect()
     }
 
-    /// Entries of exactly this name in a domain: of any kind, and aliases can be several.
+    /// Returns the entries of any kind that have exactly this name in a domain. Several aliases can
+    /// share a name.
     pub(crate) fn named(&self, domain: DomainId, name: &str) -> Vec<PersonEntry> {
         let from: &dyn Named = &(name, AccountId::default());
         let same = self.by_name.range::<dyn Named, _>((Bound::Included(from), Bound::Unbounded));
@@ -556,14 +565,14 @@ impl Index {
         same.filter(|entry| entry.view().domain == domain).cloned().collect()
     }
 
-    /// All entries by name.
+    /// Iterates over all entries in name order.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &PersonEntry> {
         self.by_name.iter().map(|ByName(entry)| entry)
     }
 }
 
-/// Addresses as [`Index::with_addresses`] looks for them, beside local parts of ours: those of a contact, and those with accents, which
-/// who searches may leave out.
+/// Returns the keys under which [`Index::entries_by_addresses`] finds an account in addition to its
+/// local addresses: a contact's addresses, and addresses with accents, which a search may omit.
 fn addresses_elsewhere<'a>(
     account: &Account,
     addresses: impl Iterator<Item = &'a str>,

@@ -1,6 +1,6 @@
-//! How long what was deleted can be got back, and what is cleaned out by age.
+//! Retention policies: how long deleted items stay recoverable, and when messages expire by age.
 //!
-//! What is not set for a user is as in the domain, and what is not set there is as for all.
+//! A user inherits unset values from the domain, and a domain inherits them from the global policy.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use uuid::Uuid;
 
 use crate::{AccountId, Change, Directory, DomainId, Space};
 
-/// Whom a [`Keeping`] is set for.
+/// The scope of a [`RetentionPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeepingFor {
     /// All domains.
     All,
-    /// The users of one.
+    /// The users of one domain.
     Domain(DomainId),
     /// One user.
     User(AccountId),
@@ -30,39 +30,38 @@ impl KeepingFor {
     }
 }
 
-/// A document of [`Space::Keeping`]. All numbers are days; 0 switches off what is set further up.
+/// A document of [`DocumentSpace::Retention`]. All values are in days, and 0 disables an inherited
+/// value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Keeping {
-    /// How long what was deleted stays in the bin. Not set for single users.
+    /// How long deleted items stay recoverable. It cannot be set for individual users.
     pub bin: Option<u32>,
-    /// After how long messages leave Junk and the folders below it.
+    /// The age at which messages expire from Junk and its subfolders.
     pub junk: Option<u32>,
-    /// The same for Trash.
+    /// The age at which messages expire from Trash and its subfolders.
     pub trash: Option<u32>,
-    /// The same for Sent.
+    /// The age at which messages expire from Sent and its subfolders.
     pub sent: Option<u32>,
-    /// The same for all folders of mail that have no rule of their own.
+    /// The age at which messages expire from mail folders that have no rule of their own.
     pub all: Option<u32>,
-    /// The same for folders by their full names.
+    /// The expiry ages of specific folders, keyed by full folder name.
     pub folders: BTreeMap<String, u32>,
 }
 
 impl Keeping {
-    /// Agreed level from which on there are any.
+    /// The minimum cluster level for retention policies.
     pub const LEVEL: u32 = 12;
-    /// Days in the bin where nothing is set.
     pub const BIN_DAYS: u32 = 30;
-    /// Most days in the bin.
     pub const MAX_BIN_DAYS: u32 = 365;
 
-    /// The change that sets it.
+    /// Returns the change that stores this policy for `scope`.
     pub fn set(&self, whom: KeepingFor) -> Change {
         let value = serde_json::to_string(self).ok().filter(|_| *self != Self::default());
         Change::PutDocument { space: Space::Keeping, key: whom.key().as_bytes().to_vec(), value }
     }
 
-    /// This, and what it leaves open from `general`.
+    /// Returns this policy with its unset values taken from `inherited`.
     pub fn or(self, mut general: Self) -> Self {
         general.folders.extend(self.folders);
         Self {
@@ -75,25 +74,26 @@ impl Keeping {
         }
     }
 
-    /// Days in the bin; 0: what is deleted is gone at once.
+    /// Returns the number of days for which deleted items stay recoverable. 0 means that they are
+    /// erased immediately.
     pub fn bin_days(&self) -> u32 {
         self.bin.unwrap_or(Self::BIN_DAYS).min(Self::MAX_BIN_DAYS)
     }
 }
 
 impl Directory {
-    /// What is set at this very place.
+    /// Returns the policy configured for exactly this scope, without inheritance.
     pub fn keeping_set(&self, whom: KeepingFor) -> Keeping {
         let text = self.document(Space::Keeping, whom.key().as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// What holds in a domain.
+    /// Returns the effective policy of a domain.
     pub fn keeping_in(&self, domain: DomainId) -> Keeping {
         self.keeping_set(KeepingFor::Domain(domain)).or(self.keeping_set(KeepingFor::All))
     }
 
-    /// What holds for the mailbox of a user or a room, or for a kept one.
+    /// Returns the effective policy for the mailbox of a user or room, or for a retained mailbox.
     pub fn keeping(&self, owner: AccountId) -> Keeping {
         let domain = self.read(|index| index.view(owner).map(|account| account.domain));
         let general = match domain.or_else(|| self.kept_mailbox(owner)?.domain) {
@@ -103,7 +103,8 @@ impl Directory {
         Keeping { bin: None, ..self.keeping_set(KeepingFor::User(owner)) }.or(general)
     }
 
-    /// Days for which what is deleted from a mailbox stays in its bin; 0: not at all.
+    /// Returns the number of days for which items deleted from this mailbox stay recoverable. 0
+    /// disables recovery.
     pub fn bin_days(&self, owner: AccountId) -> u32 {
         self.keeping(owner).bin_days()
     }

@@ -1,7 +1,8 @@
-//! Mailboxes of users who were removed.
+//! Retained mailboxes, which are the mailboxes of removed users.
 //!
-//! Each has two documents of [`Space::KeptMailbox`]: what is known of it, and the number of its store, which only the state machine
-//! changes. [`Directory::store_of`] knows that store, so a kept mailbox is read and moved like any other.
+//! Each has two documents in [`DocumentSpace::RetainedMailbox`]: its metadata, and the id of its
+//! store, which only the state machine changes. [`Directory::store_of`] returns that store, so a
+//! retained mailbox is read and moved like any other.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -9,33 +10,32 @@ use uuid::Uuid;
 
 use crate::{AccountId, Change, Directory, DomainId, Rights, Space, StoreId};
 
-/// What is known of the mailbox of a removed user. Of one that an older program left behind that is next to nothing.
+/// The metadata of a removed user's mailbox. It is almost empty for a mailbox that an older release
+/// left behind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeptMailbox {
-    /// The name that the user had, without the domain.
+    /// The user's former name, without the domain.
     pub name: String,
-    /// The full name.
     pub display_name: String,
-    /// The domain.
     pub domain: Option<DomainId>,
-    /// All addresses, in small letters; the one that was shown first.
+    /// All former addresses in lower case, with the primary address first.
     pub addresses: Vec<String>,
-    /// The rights that the user had: an administrator with fewer does not open the mailbox.
+    /// The user's former rights. An administrator with fewer rights cannot open the mailbox.
     pub rights: Rights,
-    /// When the user was removed.
+    /// The time at which the user was removed.
     pub removed: Option<Timestamp>,
-    /// Of a mailbox that was found in a store: the address that its messages suggest.
+    /// For an orphaned mailbox found in a store, the address inferred from its messages.
     pub guess: String,
 }
 
-/// Key of the document with the number of the store.
+/// Returns the key of the document that holds the store id.
 pub(crate) fn store_key(id: AccountId) -> Vec<u8> {
     [id.0.as_bytes().as_slice(), b"store"].concat()
 }
 
 impl KeptMailbox {
-    /// Agreed level from which on there are any.
+    /// The minimum cluster level for retained mailboxes.
     pub const LEVEL: u32 = 12;
 
     fn put(&self, id: AccountId) -> Change {
@@ -43,18 +43,20 @@ impl KeptMailbox {
         Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
     }
 
-    /// The change that removes a user and keeps the mailbox.
+    /// Returns the change that removes a user and retains the mailbox.
     pub fn remove_user(&self, id: AccountId) -> Change {
         Change::All(vec![self.put(id), Change::RemoveAccount(id)])
     }
 
-    /// The change that notes a mailbox without an owner that was found in a store.
+    /// Returns the change that registers an orphaned mailbox found in `store`.
     pub fn found(&self, id: AccountId, store: StoreId) -> Change {
         let (space, value) = (Space::KeptMailbox, Some(store.0.to_string()));
         Change::All(vec![self.put(id), Change::PutDocument { space, key: store_key(id), value }])
     }
 
-    /// The change that forgets one: it is erased, or somebody has it. A user who is made with its id before, in the same step, has it.
+    /// Returns the change that drops the record of a retained mailbox after it has been erased or
+    /// reassigned. If a user with the same id is created earlier in the same atomic change, that
+    /// user gets the mailbox.
     pub fn forget(id: AccountId) -> Change {
         Change::PutDocument {
             space: Space::KeptMailbox,
@@ -63,7 +65,7 @@ impl KeptMailbox {
         }
     }
 
-    /// What people call it; never empty.
+    /// Returns a name for display, which is never empty.
     pub fn shown(&self, id: AccountId) -> String {
         let known =
             self.addresses.first().into_iter().chain([&self.guess]).find(|one| !one.is_empty());
@@ -72,12 +74,12 @@ impl KeptMailbox {
 }
 
 impl Directory {
-    /// The kept mailbox with this id, which is that of the account that it had.
+    /// Finds a retained mailbox by the id of its former account.
     pub fn kept_mailbox(&self, id: AccountId) -> Option<KeptMailbox> {
         serde_json::from_str(&self.document(Space::KeptMailbox, id.0.as_bytes())?).ok()
     }
 
-    /// All kept mailboxes, by id.
+    /// Returns all retained mailboxes, sorted by id.
     pub fn kept_mailboxes(&self) -> Vec<(AccountId, KeptMailbox)> {
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             Some((AccountId(Uuid::from_slice(&key).ok()?), serde_json::from_str(&text).ok()?))

@@ -1,43 +1,44 @@
-//! What a domain has learnt of its mail: how often words stood in wanted and in unwanted messages.
+//! Per-domain Bayes statistics: how often each token occurred in ham and in spam.
 
 use posthouse_cluster::MachineError;
 use serde::{Deserialize, Serialize};
 
 use crate::{Directory, DomainId, machine::read_learnt};
 
-/// A message that somebody has sorted. The words travel with it: if each node cut the text by itself, a new program would make them differ.
+/// A message that a user has classified as spam or ham. The command carries the tokens, because
+/// nodes running different releases could tokenise the text differently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lesson {
-    /// Whose mail it is.
+    /// The domain whose statistics are trained.
     pub domain: DomainId,
-    /// The message, so that it counts once, and a second opinion takes the first one back.
+    /// The message's identifier, so that it counts only once and a reclassification undoes the
+    /// earlier training.
     pub message: [u8; 16],
-    /// Whether nobody wants it.
     pub is_spam: bool,
-    /// How its words were made into numbers.
+    /// The version of the tokeniser and hash function.
     pub version: u8,
-    /// Places of its words, each below [`Learnt::PLACES`].
+    /// The bucket of each token. Each is below [`BayesTable::BUCKETS`].
     pub words: Vec<u32>,
 }
 
 impl Lesson {
-    /// Most words of one message.
+    /// The maximum number of tokens in one sample.
     pub const MAX_WORDS: usize = 1_000;
-    /// Most lessons of one change.
+    /// The maximum number of samples in one change.
     pub const MAX: usize = 50;
 }
 
-/// What a domain knows.
+/// The Bayes statistics of one domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Learnt {
-    /// How many wanted and unwanted messages were learnt.
+    /// The numbers of ham and spam messages trained.
     pub messages: [u32; 2],
-    /// For each place, in how many wanted and unwanted ones it was.
+    /// For each bucket, the numbers of ham and spam messages in which it occurred.
     pub counts: Box<[[u16; 2]]>,
 }
 
 impl Learnt {
-    /// Size of the table.
+    /// The number of hash buckets.
     pub const PLACES: usize = 1 << 18;
 }
 
@@ -48,7 +49,7 @@ impl Default for Learnt {
 }
 
 impl Directory {
-    /// What a domain has learnt; `None`: nothing yet.
+    /// Returns the Bayes statistics of a domain, or `None` if it has not been trained.
     pub async fn learnt(&self, domain: DomainId) -> Result<Option<Learnt>, MachineError> {
         self.readers().read(move |db| read_learnt(db, domain)).await
     }

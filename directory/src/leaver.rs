@@ -1,4 +1,4 @@
-//! What becomes of the mail of those who left: of users who are disabled or have expired.
+//! Mail handling for leavers, who are users that are disabled or have expired.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,56 +6,57 @@ use uuid::Uuid;
 
 use crate::{Account, AccountId, Change, DomainId, Space};
 
-/// What becomes of the mail.
+/// The action for mail addressed to a leaver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "mail", rename_all = "snake_case")]
 pub enum LeaverMail {
-    /// It goes to the mailbox, as before.
+    /// The mail is still delivered to the leaver's mailbox.
     #[default]
     Keep,
-    /// Somebody else gets it.
+    /// The mail is forwarded.
     Forward {
-        /// A name in the domain of the account, or a full address.
+        /// A name in the account's domain, or a full address.
         to: String,
-        /// Whether the mailbox gets it too.
+        /// Whether the leaver's mailbox also receives a copy.
         #[serde(default)]
         copy: bool,
     },
-    /// Whoever sends it is told that it is not taken.
+    /// The mail is rejected.
     Reject,
 }
 
-/// What holds in a domain, unless a user has something of his own.
+/// A domain's policy for leavers' mail. A per-user setting overrides the action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaverPolicy {
-    /// What becomes of the mail.
     #[serde(flatten)]
     pub mail: LeaverMail,
-    /// Whether mail of the domain's leavers may be forwarded to addresses that are not ours.
+    /// Whether the mail of the domain's leavers may be forwarded to external addresses.
     #[serde(default)]
     pub outside: bool,
 }
 
-/// Who gets the mailbox of a user who is being removed. The account stays, disabled, until everything is there.
+/// The transfer of a mailbox from a user who is being removed. The account stays, disabled, until
+/// the transfer is complete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Succession {
-    /// Who gets it.
+    /// The transfer target.
     pub to: AccountId,
-    /// Folder in the mailbox of that user which gets all folders.
+    /// The folder in the target's mailbox that receives all transferred folders.
     pub folder: String,
-    /// Messages that there were to begin with.
+    /// The number of messages when the transfer started.
     #[serde(default)]
     pub messages: u64,
-    /// Why it does not go on, in words; empty if it does.
+    /// The reason why the transfer is stalled, or empty if it is progressing.
     #[serde(default)]
     pub problem: String,
 }
 
 impl Succession {
-    /// Agreed level from which on there are any: older programs know neither the document nor how to hand a mailbox over.
+    /// The minimum cluster level for mailbox transfers. Older releases support neither the document
+    /// nor the transfer.
     pub const LEVEL: u32 = 6;
 
-    /// The change that says who gets the mailbox of this account.
+    /// Returns the change that records this transfer for `account`.
     pub fn set(&self, account: AccountId) -> Change {
         let (space, key) = (Space::Succession, account.0.as_bytes().to_vec());
         Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
@@ -63,14 +64,14 @@ impl Succession {
 }
 
 impl LeaverMail {
-    /// The change that sets what becomes of one user's mail; `None`: what holds in the domain.
+    /// Returns the change that sets the action for one user. `None` reverts to the domain's policy.
     pub fn set(account: AccountId, mail: Option<&Self>) -> Change {
         document(account.0, mail.and_then(|mail| serde_json::to_string(mail).ok()))
     }
 }
 
 impl LeaverPolicy {
-    /// The change that sets what holds in a domain; `None`: the mail is kept.
+    /// Returns the change that sets a domain's policy. `None` reverts to keeping the mail.
     pub fn set(domain: DomainId, policy: Option<&Self>) -> Change {
         document(domain.0, policy.and_then(|policy| serde_json::to_string(policy).ok()))
     }
@@ -81,14 +82,14 @@ fn document(id: Uuid, value: Option<String>) -> Change {
 }
 
 impl Account {
-    /// Whether it is somebody who has left: disabled, or expired at this time.
+    /// Returns whether the account is a leaver: a user who is disabled, or has expired by `now`.
     pub fn has_left(&self, now: Timestamp) -> bool {
         let in_use = self.state.is_in_use();
         self.user().is_some_and(|user| has_left(in_use, user.expires, now))
     }
 }
 
-/// Whether a user has left whose account is in use or not, and expires.
+/// Returns whether a user with this state and expiry time is a leaver at `now`.
 pub(crate) fn has_left(in_use: bool, expires: Option<Timestamp>, now: Timestamp) -> bool {
     !in_use || expires.is_some_and(|expires| expires <= now)
 }

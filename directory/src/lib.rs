@@ -1,7 +1,8 @@
-//! Who is in the domain: domains, accounts, addresses, settings, nodes; the domain state machine.
+//! The replicated directory: domains, accounts, addresses, settings and nodes, and the state
+//! machine of the domain group.
 //!
-//! Everything here is replicated to every node. Reading never waits: lookups use an in-memory index
-//! that is updated as commands are applied. Changing goes through [`Directory::change`].
+//! All of this data is replicated to every node. Reads never wait, because lookups use an in-memory
+//! index that is updated as commands are applied. All writes go through [`Directory::change`].
 #![forbid(unsafe_code)]
 
 mod account;

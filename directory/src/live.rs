@@ -1,14 +1,16 @@
-//! What the state machine shows to the rest of the program: the index, and that something changed.
+//! The state that the state machine shares with the rest of the server: the index and update
+//! notifications.
 
 use parking_lot::RwLock;
 use tokio::sync::broadcast;
 
 use crate::{Update, index::Index};
 
-/// Updates that a slow receiver may be behind before it is told that it missed some.
+/// The number of updates by which a slow receiver can lag before it is told that it missed some.
 const UPDATES: usize = 4_096;
 
-/// Shared between the state machine, which writes, and [`crate::Directory`], which reads.
+/// The index and the update channel. The state machine writes them, and [`crate::Directory`] reads
+/// them.
 pub(crate) struct Live {
     pub(crate) index: RwLock<Index>,
     pub(crate) updates: broadcast::Sender<Update>,
@@ -19,7 +21,7 @@ impl Live {
         Self { index: RwLock::default(), updates: broadcast::channel(UPDATES).0 }
     }
 
-    /// Tells those who listen, if anybody does.
+    /// Sends an update to the subscribers, if there are any.
     pub(crate) fn tell(&self, update: Update) {
         let _ = self.updates.send(update);
     }

@@ -1,4 +1,5 @@
-//! The domain state machine: applies proposals to the database, then brings the index up to date.
+//! The state machine of the domain group. It applies proposals to the database and then updates the
+//! index.
 
 mod accounts;
 mod administrators;
@@ -45,16 +46,16 @@ use crate::{AuditEntry, Change, ChangeOutcome, ChangeRefusal, Proposal, live::Li
 use ephemerals::MAX_FORGOTTEN;
 use step::{Effect, Res, Step, Stop};
 
-/// Answers that are kept to recognize repeated proposals.
+/// The number of responses that are cached to deduplicate retried proposals.
 const MAX_DONE: i64 = 65_536;
-/// Lines of the audit log that are kept.
+/// The number of audit entries that are retained.
 const MAX_AUDIT: i64 = 1_000_000;
-/// How deep [`Change::All`] may nest.
+/// The maximum nesting depth of [`Change::All`].
 pub(crate) const MAX_NESTING: usize = 4;
-/// The database file within a snapshot folder.
+/// The name of the database file, also within a snapshot.
 const FILE: &str = "directory.sqlite";
 
-/// What a proposal is answered with.
+/// The response to a proposal.
 pub(crate) type Answer = Result<ChangeOutcome, ChangeRefusal>;
 
 /// The state machine of the domain group.
@@ -64,7 +65,7 @@ pub(crate) struct DirectoryMachine {
 }
 
 impl DirectoryMachine {
-    /// Opens or creates the database in `folder` and fills the index.
+    /// Opens or creates the database in `folder` and builds the index.
     pub(crate) fn open(folder: &Path, live: Arc<Live>) -> Result<Self, MachineError> {
         std::fs::create_dir_all(folder)?;
         let mut db = Database::open(&folder.join(FILE), schema::MIGRATIONS)?;
@@ -74,7 +75,7 @@ impl DirectoryMachine {
         Ok(Self { db, live })
     }
 
-    /// The database file, for readers.
+    /// Returns the path of the database file, for read-only connections.
     pub(crate) fn path(&self) -> &Path {
         self.db.path()
     }
@@ -137,18 +138,20 @@ impl StateMachine for DirectoryMachine {
     }
 }
 
-/// When a command in the log of the domain group was made; `None` if it comes from another version.
+/// Returns the time at which a command in the domain group's log was proposed, or `None` if the
+/// command comes from an incompatible version.
 pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
     postcard::from_bytes::<Proposal>(command).ok().map(|proposal| proposal.at)
 }
 
-/// The level that the nodes of a domain have agreed on, as the folder of a directory says that may be in use.
+/// Reads the cluster level from the database in `folder`, which may be in use.
 pub fn agreed_level(folder: &Path) -> Result<u32, MachineError> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     facts::level(&Connection::open_with_flags(folder.join(FILE), flags)?)
 }
 
-/// An older program must not meet commands that it does not know.
+/// Fails if the cluster level is higher than this release supports, so that it never encounters
+/// unknown commands.
 fn check_level(db: &Connection) -> Result<(), MachineError> {
     match facts::level(db)? {
         agreed if agreed > LEVEL => Err(MachineError::Corrupt(format!(
@@ -164,7 +167,7 @@ fn encode_answer(answer: &Answer) -> Result<Bytes, MachineError> {
         .map_err(|e| MachineError::Corrupt(format!("answer cannot be written: {e}")))
 }
 
-/// Reads the answer of a proposal, in the present shape or in that of level 1.
+/// Decodes the response to a proposal, in the current format or in that of level 1.
 pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Answer, postcard::Error> {
     postcard::from_bytes(bytes).or_else(|error| {
         let old: Result<Vec<crate::Collision>, ChangeRefusal> =
@@ -173,8 +176,8 @@ pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Answer, postcard::Error> {
     })
 }
 
-/// Carries out one command, or finds the answer that it had the first time. A refusal is not remembered: it changed
-/// nothing, and repeating it may find another state.
+/// Executes one command, or returns the cached response if it has already been executed. Refusals
+/// are not cached, because they change nothing and a retry may find a different state.
 fn answer(db: &Connection, command: &Command, effect: &mut Effect) -> Res<Bytes> {
     let Ok(proposal) = postcard::from_bytes::<Proposal>(&command.data) else {
         let text = "the command cannot be read; it comes from another version";
@@ -201,14 +204,15 @@ fn answer(db: &Connection, command: &Command, effect: &mut Effect) -> Res<Bytes>
 }
 
 impl Step<'_> {
-    /// One proposal from check to audit line.
+    /// Validates and applies one proposal, and writes its audit entries.
     fn carry_out(&mut self, change: Change) -> Res<()> {
         let weighty = concerns_administrators(&change);
         let by_source = is_by_source(&change);
         let had = weighty && administrators::any(self.db)?;
         self.change(change, 0)?;
         if self.effect.freed {
-            // what comes of others is in the log and the list, not in this answer
+            // The collisions of other accounts appear in the audit log and the collision list, but
+            // not in this response.
             let own = std::mem::take(&mut self.effect.collisions);
             self.mend()?;
             self.effect.collisions = own;
@@ -263,7 +267,7 @@ impl Step<'_> {
         }
     }
 
-    /// Nodes, stores and moves.
+    /// Applies a change to nodes, stores or mailbox moves.
     fn change_cluster(&mut self, change: Change) -> Res<()> {
         match change {
             Change::PutNode(node) => self.put_node(node),
@@ -303,13 +307,13 @@ impl Step<'_> {
     }
 }
 
-/// Keeps what came from outside from forging lines.
+/// Escapes control characters, so that untrusted input cannot forge log lines.
 fn escaped(c: char) -> impl Iterator<Item = char> {
     let plain = (!c.is_control()).then_some(c);
     plain.into_iter().chain(c.is_control().then(|| c.escape_default()).into_iter().flatten())
 }
 
-/// Whether it is what a directory says, which nobody can refuse.
+/// Returns whether the change contains a source sync, which must not be refused.
 fn is_by_source(change: &Change) -> bool {
     match change {
         Change::All(changes) => changes.iter().any(is_by_source),
@@ -317,7 +321,7 @@ fn is_by_source(change: &Change) -> bool {
     }
 }
 
-/// Whether a change can take the rights of the last administrator.
+/// Returns whether the change could remove the rights of the last administrator.
 fn concerns_administrators(change: &Change) -> bool {
     match change {
         Change::All(changes) => changes.iter().any(concerns_administrators),
@@ -363,7 +367,7 @@ fn concerns_administrators(change: &Change) -> bool {
     }
 }
 
-/// Reads lines of the audit log, newest first.
+/// Reads audit entries, newest first.
 pub(crate) fn read_audit(
     db: &Connection,
     before: Option<u64>,
@@ -388,7 +392,6 @@ pub(crate) fn read_audit(
     Ok(lines)
 }
 
-/// Who has a photo.
 pub(crate) fn photographed(
     db: &Connection,
 ) -> Result<std::collections::HashSet<crate::AccountId>, MachineError> {

@@ -1,38 +1,40 @@
-//! What a user may send and receive, where that is less than what all may.
+//! Per-user limits on sending and receiving that are stricter than the global ones.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Change, Space};
 
-/// Limits of a user, or what a group puts on its members. Kept beside the account, so that what accounts are on the wire stays.
+/// The limits of a user, or those that a group imposes on its members. They are stored as a
+/// separate document so that the wire format of accounts does not change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MailLimits {
-    /// Mail goes to, and comes from, people of the same domain only.
+    /// Whether the user may exchange mail only with users of the same domain.
     pub own_domain_only: bool,
-    /// Largest message in bytes that the user may send; `None`: what all may. Groups have none.
+    /// The maximum size of a message that the user may send, in bytes. `None` selects the global
+    /// limit. It does not apply to groups.
     pub message_bytes: Option<u64>,
 }
 
 impl MailLimits {
-    /// The change that sets the limits of a user or a group. From level 6 on.
+    /// Returns the change that sets the limits of a user or group. Requires level 6.
     pub fn set(&self, account: AccountId) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
         Change::PutDocument { space: Space::MailLimits, key: account.0.as_bytes().to_vec(), value }
     }
 }
 
-/// Whose limits kept mail from somebody.
+/// Indicates whose limits blocked delivery to a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limited {
-    /// Those of the user who sends it.
+    /// The sender's limits blocked a target.
     pub sender: bool,
-    /// Those of somebody who would have got it.
+    /// A recipient's limits blocked the message.
     pub recipient: bool,
 }
 
 impl Limited {
-    /// Whether somebody does not get it.
+    /// Returns whether any target was blocked.
     pub const fn any(self) -> bool {
         self.sender || self.recipient
     }

@@ -1,20 +1,22 @@
-//! Names and addresses: how they are normalized and which are allowed.
+//! Normalisation and validation of names and addresses.
 //!
-//! Everything that is compared goes through here first, so that two spellings of one name are one name.
+//! Every name passes through this module before it is compared, so that different spellings of a
+//! name are equal.
 
 use unicode_normalization::{UnicodeNormalization, char::canonical_combining_class};
 
-/// Longest local part in bytes (RFC 5321 §4.5.3.1.1).
+/// The maximum length of a local part, in bytes (RFC 5321 §4.5.3.1.1).
 pub const MAX_LOCAL: usize = 64;
-/// Longest local part of others in bytes: what a path has room for (RFC 5321 §4.5.3.1.3). Senders that number their
-/// messages have long ones.
+/// The maximum length of an external local part in bytes, which is the most that fits in a path
+/// (RFC 5321 §4.5.3.1.3). Senders that encode a message identifier in the address use long local
+/// parts.
 const MAX_FOREIGN: usize = 254;
-/// Longest domain in bytes (RFC 5321 §4.5.3.1.2; 253 without the final dot).
+/// The maximum length of a domain, in bytes (RFC 5321 §4.5.3.1.2; 253 without the final dot).
 pub const MAX_DOMAIN: usize = 253;
-/// Longest name of a group or contact in bytes.
+/// The maximum length of a group or contact name, in bytes.
 const MAX_TITLE: usize = 256;
 
-/// Folds text for comparison: compatibility forms and case do not matter.
+/// Folds text for comparison, removing differences in case and Unicode compatibility forms.
 pub fn fold(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
@@ -22,7 +24,8 @@ pub fn fold(text: &str) -> String {
     text.nfkc().flat_map(char::to_lowercase).nfc().collect()
 }
 
-/// Text in the form that people are searched by: as [`spaced`], and accents do not matter, as in Active Directory (MS-ADTS §3.1.1.2.2.4).
+/// Normalises text for address book searches. It works like [`fold_whitespace`] and also removes
+/// accents, as Active Directory does (MS-ADTS §3.1.1.2.2.4).
 pub fn search_form(text: &str) -> String {
     if text.is_ascii() {
         return spaced(text);
@@ -44,13 +47,13 @@ pub fn search_form(text: &str) -> String {
     spaced(&plain)
 }
 
-/// Whether it is a mark that people leave out: accents, and points of Hebrew and Arabic. Marks that make another letter, as in Japanese
-/// and the scripts of India, are none.
+/// Returns whether `c` is a mark that users commonly omit: an accent, or a Hebrew or Arabic vowel
+/// point. Marks that form a different letter, as in Japanese and Indic scripts, do not count.
 fn is_accent(c: char) -> bool {
     matches!(canonical_combining_class(c), 10..=35 | 200..=240)
 }
 
-/// Text folded, with one space for runs of white space.
+/// Folds text and collapses each run of whitespace into one space.
 pub fn spaced(text: &str) -> String {
     let folded = fold(text);
     let mut words = folded.split_whitespace();
@@ -62,12 +65,13 @@ pub fn spaced(text: &str) -> String {
     out
 }
 
-/// A telephone number as LDAP compares it: without spaces and hyphens (RFC 4518 §2.6.3).
+/// Normalises a telephone number for LDAP comparison by removing spaces and hyphens
+/// (RFC 4518 §2.6.3).
 pub fn telephone_form(text: &str) -> String {
     fold(text).chars().filter(|c| !c.is_whitespace() && *c != '-').collect()
 }
 
-/// A domain name in lower-case A-labels, or `None` if it is not one.
+/// Returns a domain name in lower-case A-labels, or `None` if it is invalid.
 pub fn domain(text: &str) -> Option<String> {
     let name = idna::domain_to_ascii(text.trim()).ok()?;
     let good_label = |label: &str| {
@@ -80,12 +84,13 @@ pub fn domain(text: &str) -> Option<String> {
     (name.len() <= MAX_DOMAIN && name.split('.').all(good_label)).then_some(name)
 }
 
-/// A login name or local part of ours, folded, or `None` if it has characters that names cannot have.
+/// Returns a folded login name or local part of a local domain, or `None` if it is invalid.
 pub fn local(text: &str) -> Option<String> {
     pattern(text).filter(|name| !is_wildcard(name) && !has_signs(name))
 }
 
-/// The name of an alias: as [`local`], also with `?`, `*` and [`has_signs`].
+/// Normalises an alias name. It works like [`local`], but also allows `?`, `*` and the characters
+/// of [`has_special_chars`].
 pub fn pattern(text: &str) -> Option<String> {
     let name = fold(text.trim());
     let good = |b: u8| {
@@ -98,41 +103,45 @@ pub fn pattern(text: &str) -> Option<String> {
     (!name.is_empty() && name.len() <= MAX_LOCAL && !dots && name.bytes().all(good)).then_some(name)
 }
 
-/// Signs that names of aliases may have, and those of users not.
+/// The characters that are allowed in alias names but not in user names.
 const SIGNS: &[u8] = b"+=&'";
 
-/// Whether there are signs in a name that only aliases may have. Level 7.
+/// Returns whether a name contains characters that only aliases may have. Such aliases require
+/// level 7.
 pub fn has_signs(name: &str) -> bool {
     name.bytes().any(|b| SIGNS.contains(&b))
 }
 
-/// What stands before a sign in a local part, the longest first: `a-b` and `a` of `a-b-c`.
+/// Returns the prefixes of a local part that precede a separator, longest first: `a-b` and `a` for
+/// `a-b-c`.
 pub(crate) fn bases<'a>(local: &'a str, sign: &str) -> impl Iterator<Item = &'a str> {
     let ends = (!sign.is_empty()).then(|| local.rmatch_indices(sign)).into_iter().flatten();
     let bases = ends.filter_map(|(end, _)| local.get(..end));
     bases.filter(|base| !base.is_empty() && base.len() <= MAX_LOCAL)
 }
 
-/// Local parts by which the administrators get mail in each domain, unless somebody else has the name: RFC 5321 §4.5.1, and of RFC 2142 those
-/// that strangers report abuse and holes to.
+/// Returns whether `local` is a role address, which reaches the administrators in every domain
+/// unless another account has it: `postmaster` (RFC 5321 §4.5.1), and the addresses for abuse and
+/// vulnerability reports (RFC 2142).
 pub fn is_role(local: &str) -> bool {
     ["postmaster", "abuse", "security"].iter().any(|role| local.eq_ignore_ascii_case(role))
 }
 
-/// The name of a group or contact, which is no address: printable text without `@` and `~`, folded.
+/// Normalises the name of a group or contact, which is not an address. It must be printable text
+/// without `@`, `~`, backslashes or double quotes.
 pub fn title(text: &str) -> Option<String> {
     let name = fold(text.trim());
     let good = |c: char| !c.is_control() && !matches!(c, '@' | '~' | '\\' | '"');
     (!name.is_empty() && name.len() <= MAX_TITLE && name.chars().all(good)).then_some(name)
 }
 
-/// Whether the name of an alias is a pattern.
+/// Returns whether an alias name contains wildcards.
 pub fn is_wildcard(name: &str) -> bool {
     name.contains(['*', '?'])
 }
 
-/// Takes an address apart into folded local part and domain in A-labels. The local part may be any that mail can
-/// be sent to, not only one of ours.
+/// Splits an address into its folded local part and its domain in A-labels. It accepts any
+/// deliverable local part, not only those that are valid for local accounts.
 pub fn split(address: &str) -> Option<(String, String)> {
     let (local, host) = address.trim().rsplit_once('@')?;
     let local = local.strip_prefix('"').and_then(|l| l.strip_suffix('"')).unwrap_or(local);
@@ -142,7 +151,8 @@ pub fn split(address: &str) -> Option<(String, String)> {
     Some((fits.then_some(local)?, domain(host)?))
 }
 
-/// A Kerberos principal in the form that it is compared in: name in lower case, realm in upper case.
+/// Normalises a Kerberos principal for comparison, with the name in lower case and the realm in
+/// upper case.
 pub fn principal(text: &str) -> Option<String> {
     let (name, realm) = text.trim().rsplit_once('@')?;
     let good =
@@ -150,8 +160,9 @@ pub fn principal(text: &str) -> Option<String> {
     (good(name) && good(realm)).then(|| format!("{}@{}", fold(name), realm.to_uppercase()))
 }
 
-/// Whether `name` matches the pattern: `*` any characters, `?` exactly one. Linear in memory, at worst
-/// the product of both lengths in time; both are bounded.
+/// Returns whether `name` matches `pattern`, in which `*` matches any sequence and `?` exactly one
+/// character. Memory use is linear, and the worst-case time is the product of the two lengths, both
+/// of which are bounded.
 pub fn matches(pattern: &str, name: &str) -> bool {
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
@@ -175,7 +186,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
     pattern.iter().skip(p).all(|&c| c == '*')
 }
 
-/// What a text is sorted by: its letters, without case and accents.
+/// Returns the sort key of a text, which ignores case and accents.
 pub fn in_alphabet(text: &str) -> String {
     let plain = text.nfd().filter(|one| !unicode_normalization::char::is_combining_mark(*one));
     plain.flat_map(char::to_lowercase).collect()

@@ -1,34 +1,34 @@
-//! Networks with a name, such as `@office`: named once, and used wherever a setting asks for networks.
+//! Named network groups, such as `@office`, which can be used in any setting that takes a list of
+//! networks.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{Change, Directory, SettingType, Space, networks, settings};
 
-/// Groups that lie within groups are followed so deep.
+/// The maximum nesting depth to which groups are expanded.
 const MAX_DEPTH: usize = 5;
 
-/// A group of networks.
+/// A named group of networks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NetworkGroup {
-    /// Networks, addresses and other groups (`@name`), with commas between them.
+    /// A comma-separated list of networks, addresses and other groups (`@name`).
     pub networks: String,
-    /// For people.
     pub description: String,
 }
 
 impl NetworkGroup {
-    /// Longest name.
     const MAX_NAME: usize = 64;
 
-    /// Whether a group can have this name: letters, digits, `-`, `_` and `.`.
+    /// Returns whether `name` is a valid group name, which consists of letters, digits, `-`, `_`
+    /// and `.`.
     pub fn is_name(name: &str) -> bool {
         let plain = |c: char| c.is_alphanumeric() || "-_.".contains(c);
         (1..=Self::MAX_NAME).contains(&name.len()) && name.chars().all(plain)
     }
 
-    /// The change that makes, replaces or removes the group of a name.
+    /// Returns the change that creates, replaces or removes the named group.
     pub fn set(name: &str, group: Option<&Self>) -> Change {
         let value = group.and_then(|group| serde_json::to_string(group).ok());
         Change::PutDocument { space: Space::Networks, key: key(name), value }
@@ -39,7 +39,8 @@ fn key(name: &str) -> Vec<u8> {
     name.to_lowercase().into_bytes()
 }
 
-/// The names of groups and the rest of a list. The error names what is neither.
+/// Validates a network list and returns the group names in it. The error identifies the entry that
+/// is neither a group name nor a network.
 pub fn network_names(list: &str) -> Result<Vec<&str>, String> {
     let parts = || list.split(',').map(str::trim).filter(|part| !part.is_empty());
     let names: Vec<&str> = parts().filter_map(|part| part.strip_prefix('@')).collect();
@@ -51,7 +52,7 @@ pub fn network_names(list: &str) -> Result<Vec<&str>, String> {
     Ok(names)
 }
 
-/// Lists of networks in a document, wherever they stand in it.
+/// Collects the network lists in a document, at any depth.
 fn lists_of(document: &Value) -> Vec<&str> {
     let Value::Object(fields) = document else { return Vec::new() };
     let lists = fields.iter().flat_map(|(name, value)| match value {
@@ -65,13 +66,12 @@ fn lists_of(document: &Value) -> Vec<&str> {
 }
 
 impl Directory {
-    /// The group of a name.
     pub fn network_group(&self, name: &str) -> Option<NetworkGroup> {
         let text = self.document(Space::Networks, &key(name))?;
         serde_json::from_str(&text).ok()
     }
 
-    /// All groups by name.
+    /// Returns all groups, sorted by name.
     pub fn network_groups(&self) -> Vec<(String, NetworkGroup)> {
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             Some((String::from_utf8(key).ok()?, serde_json::from_str(&text).ok()?))
@@ -79,7 +79,8 @@ impl Directory {
         self.documents(Space::Networks, &[]).into_iter().filter_map(read).collect()
     }
 
-    /// A list of networks with what is in its groups instead of their names. A group that is not there has nothing in it.
+    /// Replaces the group names in a network list with the groups' contents. An unknown group is
+    /// treated as empty.
     pub fn without_names(&self, list: &str) -> String {
         self.expand(list, 0)
     }
@@ -100,14 +101,15 @@ impl Directory {
         plain.collect::<Vec<_>>().join(", ")
     }
 
-    /// The first name in a list that no group has.
+    /// Returns the first name in a list that does not refer to an existing group.
     pub fn unknown_networks(&self, list: &str) -> Option<String> {
         let names = network_names(list).unwrap_or_default();
         let unknown = names.into_iter().find(|name| self.network_group(name).is_none());
         unknown.map(str::to_owned)
     }
 
-    /// Settings, rules and groups that name this group: it cannot go while there are any.
+    /// Returns the settings, rules and groups that refer to this group. The group cannot be removed
+    /// while there are any.
     pub fn uses_of_networks(&self, name: &str) -> Vec<String> {
         let names = |list: &str| {
             network_names(list).is_ok_and(|all| all.iter().any(|one| key(one) == key(name)))

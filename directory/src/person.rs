@@ -1,48 +1,43 @@
-//! What the address book shows of somebody, and how it is written in rows and commands.
+//! The personal details in the address book, and their encoding in rows and commands.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// What the address book shows of a person besides name and addresses.
+/// The details that the address book shows for a person in addition to the name and addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Person {
-    /// Given name.
     pub given_name: String,
-    /// Surname.
     pub surname: String,
-    /// Job title.
+    /// The job title.
     pub title: String,
-    /// Department.
     pub department: String,
-    /// Company.
     pub company: String,
-    /// Office.
     pub office: String,
-    /// Business telephone.
+    /// The business telephone number.
     pub phone: String,
-    /// Mobile telephone.
     pub mobile: String,
-    /// Fax. Level 6.
+    /// The fax number. Requires level 6.
     pub fax: String,
-    /// Telephone at home. Level 6.
+    /// The home telephone number. Requires level 6.
     pub home_phone: String,
-    /// Street, city, postal code, country as one text.
+    /// The street, city, postal code and country, as one text.
     pub postal_address: String,
-    /// Photo (JPEG), at most [`Person::MAX_PHOTO`] bytes. Only for changes: `None` keeps the present photo, an empty
-    /// one removes it. Accounts that are read never have it; see [`crate::Directory::photo`].
+    /// A JPEG photo of at most [`Person::MAX_PHOTO`] bytes. It is used only in changes, where
+    /// `None` keeps the current photo and an empty value removes it. It is always `None` in
+    /// accounts that are read; see [`crate::Directory::photo`].
     pub photo: Option<Vec<u8>>,
 }
 
 impl Person {
-    /// Largest photo in bytes.
+    /// The maximum size of a photo, in bytes.
     pub const MAX_PHOTO: usize = 100 * 1024;
 
-    /// Whether it has what programs before level 6 cannot read.
+    /// Returns whether any field is set that releases before level 6 cannot decode.
     pub(crate) fn has_more(&self) -> bool {
         !(self.fax.is_empty() && self.home_phone.is_empty())
     }
 }
 
-/// A [`Person`], borrowed.
+/// A borrowed [`Person`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "Written<'a>")]
 #[expect(missing_docs, reason = "the same fields as those of Person")]
@@ -60,7 +55,8 @@ pub struct PersonView<'a> {
     pub postal_address: &'a str,
 }
 
-/// The form in rows and commands. Its fields are told by their places, so that none can be added: what came later is in [`Rest`].
+/// The encoding in rows and commands. Its fields are positional, so none can be added; newer fields
+/// are in [`PersonExtension`].
 #[derive(Serialize, Deserialize)]
 struct Written<'a> {
     given_name: &'a str,
@@ -76,7 +72,8 @@ struct Written<'a> {
     rest: Rest<'a>,
 }
 
-/// In the place of what was an optional photo, and written as one wherever there is no more: programs before level 6 read these two.
+/// The last field, which releases before level 6 decode as an optional photo. The first two
+/// variants are wire-compatible with that `Option`, and are used whenever no newer field is set.
 #[derive(Serialize, Deserialize)]
 enum Rest<'a> {
     /// No photo.
@@ -90,7 +87,7 @@ enum Rest<'a> {
 }
 
 impl<'a> Rest<'a> {
-    /// Photo, fax, telephone at home.
+    /// Returns the photo, the fax number and the home telephone number.
     fn parts(self) -> (Option<&'a [u8]>, &'a str, &'a str) {
         match self {
             Self::Nothing => (None, "", ""),
@@ -170,7 +167,7 @@ impl<'de> Deserialize<'de> for Person {
 mod tests {
     use super::*;
 
-    /// As programs before level 6 have it.
+    /// The encoding of releases before level 6.
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Before {
         texts: [String; 9],

@@ -1,4 +1,4 @@
-//! Calendars that can be read without a sign-on, by whoever knows their address.
+//! Published calendars, which anyone who knows the URL can read without authentication.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,9 +7,9 @@ use crate::{AccountId, Change, Directory, Space, shares::prefix};
 /// A published calendar.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Publication {
-    /// The part of the address that nobody can guess. Another one takes the old address back.
+    /// The unguessable part of the URL. Replacing it revokes the old URL.
     pub secret: String,
-    /// Only when its events take place.
+    /// Whether only free/busy information is published.
     pub busy_only: bool,
 }
 
@@ -20,20 +20,21 @@ impl std::fmt::Debug for Publication {
 }
 
 impl Publication {
-    /// The change that publishes a calendar, or no more. From [`crate::Share::LEVEL`] on.
+    /// Returns the change that publishes or unpublishes a calendar. Requires
+    /// [`crate::Share::LEVEL`].
     pub fn set(owner: AccountId, folder: u64, publication: Option<&Self>) -> Change {
         let value = publication.and_then(|one| serde_json::to_string(one).ok());
         Change::PutDocument { space: Space::Publication, key: prefix(owner, folder), value }
     }
 
-    /// Where it is found on any node.
+    /// Returns the URL path, which is valid on every node.
     pub fn path(&self, owner: AccountId, folder: u64) -> String {
         format!("/dav/published/{}/{folder}/{}.ics", owner.0.simple(), self.secret)
     }
 }
 
 impl Directory {
-    /// How a calendar is published, if it is.
+    /// Returns the publication of a calendar, or `None` if it is not published.
     pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
         serde_json::from_str(&self.document(Space::Publication, &prefix(owner, folder))?).ok()
     }

@@ -1,20 +1,21 @@
-//! Servers that take mail for outside, where this one cannot send it there itself or is not believed.
+//! Relay hosts (smart hosts) and split-domain routing. A relay host is needed if this server cannot
+//! deliver outbound mail directly or is not trusted by recipients.
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{AccountId, Change, Directory, DomainId, Space};
 
-/// How the connection to a relay host is protected.
+/// The TLS mode of the connection to a relay host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RelayTls {
-    /// STARTTLS, or nothing is sent.
+    /// STARTTLS is mandatory.
     #[default]
     StartTls,
-    /// From the first byte on.
+    /// Implicit TLS is used.
     Tls,
-    /// Not at all: for a server in the same network.
+    /// No TLS is used. This is intended for a server in the same network.
     None,
 }
 
@@ -36,29 +37,28 @@ pub enum RelayDkim {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Relay {
-    /// Its name, which its certificate must have.
+    /// The host name, which the server's certificate must match.
     pub host: String,
-    /// Its port.
     pub port: u16,
-    /// How the connection is protected.
     pub tls: RelayTls,
-    /// Authorities that its certificate may come from (PEM); empty: the system's.
+    /// The trusted CA certificates in PEM format. Empty selects the system's trust store.
     pub ca: String,
-    /// Name to sign on with; empty: nobody signs on.
+    /// The user name for SMTP authentication. Empty disables authentication.
     pub user: String,
-    /// The password, sealed by `auth`'s vault.
+    /// The password, encrypted by the vault of the `auth` crate.
     pub password: Vec<u8>,
     /// The DKIM signatures that are added to mail sent through this host.
     pub dkim: RelayDkim,
 }
 
 impl Relay {
-    /// Context under which `auth`'s vault seals [`Relay::password`].
+    /// The context under which the vault of the `auth` crate encrypts [`Relay::password`].
     pub const SECRET_CONTEXT: &'static str = "relay.password";
-    /// Agreed level from which on there are any.
+    /// The minimum cluster level for relay hosts.
     pub const LEVEL: u32 = 9;
 
-    /// The change that sets the relay host for mail of a domain's senders, or for all others; `None`: there is none.
+    /// Returns the change that sets the relay host for senders in `domain`, or the default relay
+    /// host for `None`. A `relay` of `None` removes it.
     pub fn set(domain: Option<DomainId>, relay: Option<&Self>) -> Change {
         let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
         Change::PutDocument { space: Space::Relay, key: key(domain), value }
@@ -66,13 +66,15 @@ impl Relay {
 }
 
 impl Relay {
-    /// The change that names the server for recipients of a domain that are not here; `None`: there is none, and they are unknown.
+    /// Returns the change that sets the server for a split domain's non-local recipients. With
+    /// `None`, such recipients are unknown.
     pub fn set_elsewhere(domain: DomainId, relay: Option<&Self>) -> Change {
         let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
         Change::PutDocument { space: Space::Elsewhere, key: key(Some(domain)), value }
     }
 
-    /// The change that leaves a user's mail with the other server of the domain, or brings it here.
+    /// Returns the change that switches a user's mail to local delivery, or back to the other
+    /// server of the split domain.
     pub fn set_switched(user: AccountId, is_here: bool) -> Change {
         let (key, value) = (user.0.as_bytes().to_vec(), (!is_here).then(|| "true".to_owned()));
         Change::PutDocument { space: Space::NotSwitched, key, value }
@@ -84,19 +86,21 @@ fn key(domain: Option<DomainId>) -> Vec<u8> {
 }
 
 impl Directory {
-    /// What is set for mail of a domain's senders, or for all others.
+    /// Returns the relay host configured for `domain`, or the default relay host for `None`,
+    /// without fallback.
     pub fn relay_set(&self, domain: Option<DomainId>) -> Option<Relay> {
         let text = self.document(Space::Relay, &key(domain))?;
         serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
     }
 
-    /// The server that has the recipients of a domain that are not here.
+    /// Returns the server that hosts a split domain's non-local recipients.
     pub fn elsewhere(&self, domain: DomainId) -> Option<Relay> {
         let text = self.document(Space::Elsewhere, &key(Some(domain)))?;
         serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
     }
 
-    /// The address by which the other server of the domain still gets a user's mail. `None`: it is delivered here.
+    /// Returns the address at which the other server of a split domain still receives the user's
+    /// mail, or `None` if the mail is delivered locally.
     pub fn not_switched(&self, user: AccountId) -> Option<String> {
         self.document(Space::NotSwitched, user.0.as_bytes())?;
         let is_shared = |address: &String| {
@@ -106,7 +110,7 @@ impl Directory {
         self.addresses_of(user).into_iter().find(is_shared)
     }
 
-    /// The relay host for mail of this envelope sender.
+    /// Returns the relay host for mail from this envelope sender.
     pub fn relay_for(&self, sender: &str) -> Option<Relay> {
         let domain = sender.rsplit_once('@').and_then(|(_, host)| self.domain_named(host));
         let own = domain.and_then(|domain| self.relay_set(Some(domain.id)));

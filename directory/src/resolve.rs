@@ -1,48 +1,50 @@
-//! Where mail for an address goes, and why.
+//! The result of resolving a recipient address.
 
 use serde::{Deserialize, Serialize};
 
 use crate::AccountId;
 
-/// Where mail ends up.
+/// A final destination of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Target {
-    /// The mailbox of a user of ours.
+    /// The mailbox of a local user.
     Mailbox(AccountId),
-    /// An address elsewhere.
+    /// An address on another server.
     Remote(String),
 }
 
-/// How mail waits that was accepted for the mailbox of a user.
+/// Describes how a queued message was addressed when it was accepted for a user's mailbox.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
-    /// The policy for those who left, and forwards, were followed when it was accepted.
+    /// Whether the leaver policy and forwards were already applied on acceptance.
     pub settled: bool,
-    /// The local part is the user's id: there was no address to write down.
+    /// Whether the local part is the user's id, because the user had no address.
     pub named: bool,
 }
 
-/// One step of a resolution, in words and as data.
+/// One step in the trace of a resolution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResolveStep {
-    /// The address that was looked at.
+    /// The address that was looked up.
     pub address: String,
-    /// What was found: `alias sales* → anna, bob`, `user anna`, `group all (12 members)`, `already visited`.
+    /// The result, such as `alias sales* → anna, bob`, `user anna`, `group all (12 members)` or
+    /// `already visited`.
     pub found: String,
 }
 
-/// The answer for an address.
+/// The result of resolving an address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resolution {
-    /// Whether the domain of the address is ours.
+    /// Whether the address is in a local domain.
     pub local_domain: bool,
-    /// Where the mail goes; empty with `local_domain`: unknown recipient.
+    /// The delivery targets. If there are none and `local_domain` is set, the recipient is unknown.
     pub targets: Vec<Target>,
-    /// How that came about.
+    /// The trace of the resolution.
     pub steps: Vec<ResolveStep>,
-    /// Somebody with this address has left and takes no mail: with no `targets`, that is why.
+    /// Whether the address reaches a leaver whose mail is rejected. If `targets` is empty, this is
+    /// the reason.
     #[serde(default)]
     pub left: bool,
-    /// A limit ended the resolution (depth 32, 10,000 targets); the text names it.
+    /// The limit that cut the resolution short, if any: a depth of 32, or 10,000 targets.
     pub limit: Option<String>,
 }

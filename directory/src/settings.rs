@@ -1,6 +1,8 @@
-//! Settings and sources.
+//! Cluster-wide settings and source definitions.
 //!
-//! [`SETTINGS`] is the one table of settings: API, command line, pages and docs are derived from it.
+//! [`SETTINGS`] is the only table of settings. The API, the command line, the admin console and the
+//! documentation are derived from it, and the doc comment of each setting is its user-visible
+//! description.
 
 use std::net::IpAddr;
 
@@ -9,27 +11,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::{DomainId, SourceId};
 
-/// A change of one setting by name; the value is JSON of the type that the table names.
+/// A change to one setting. The value is JSON of the type that [`SETTINGS`] specifies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// Name, such as `smtp.max_message_bytes`.
+    /// The name of the setting, such as `smtp.max_message_bytes`.
     pub name: String,
-    /// JSON text; `None` goes back to the default.
+    /// The JSON value. `None` restores the default.
     pub value: Option<String>,
 }
 
-/// What kind of directory a source is.
+/// The type of an external directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SourceKind {
     /// Active Directory (Microsoft or Samba).
     ActiveDirectory,
-    /// Open Directory of macOS Server. Level 4.
+    /// Open Directory of macOS Server. Requires level 4.
     OpenDirectory,
-    /// Any other LDAP directory. Level 4.
+    /// Any other LDAP directory. Requires level 4.
     Ldap,
 }
 
-/// How a connection to a source is protected. Never in clear.
+/// The TLS mode of the connection to a source. Cleartext connections are not supported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SourceTls {
     /// LDAPS.
@@ -38,51 +40,53 @@ pub enum SourceTls {
     StartTls,
 }
 
-/// How an external directory is reached and mapped.
+/// The connection and mapping configuration of an external directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceSpec {
-    /// Its id.
     pub id: SourceId,
-    /// Name for administrators.
+    /// The name that administrators see.
     pub name: String,
-    /// Its kind.
     pub kind: SourceKind,
-    /// Mail domain that it is mapped into.
+    /// The mail domain into which the accounts are mapped.
     pub domain: DomainId,
-    /// Name of the directory's domain, such as `ad.example.test`; its realm is this in upper case.
+    /// The DNS name of the directory's domain, such as `ad.example.test`. The Kerberos realm is
+    /// this name in upper case.
     pub directory_domain: String,
-    /// Controllers as `host` or `host:port`; empty: found by SRV records of `directory_domain`.
+    /// The domain controllers, as `host` or `host:port`. If empty, they are discovered through the
+    /// SRV records of `directory_domain`.
     pub controllers: Vec<String>,
-    /// Protection.
     pub tls: SourceTls,
-    /// Certificate authorities (PEM) that controllers' certificates must come from; empty: the system's.
+    /// The trusted CA certificates for the controllers, in PEM format. Empty selects the system's
+    /// trust store.
     pub ca: String,
-    /// Account to bind with: DN, `user@domain` or `DOMAIN\user`.
+    /// The bind account, as a DN, `user@domain` or `DOMAIN\user`.
     pub bind_name: String,
-    /// Its password, encrypted by `auth`'s vault.
+    /// The bind password, encrypted by the vault of the `auth` crate.
     pub bind_secret: Vec<u8>,
-    /// Where to search; empty: the directory's default naming context.
+    /// The search base. Empty selects the directory's default naming context.
     pub base: String,
-    /// LDAP filter that mapped users must match besides being users; empty: all.
+    /// An additional LDAP filter that users must match to be mapped. Empty matches all users.
     pub user_filter: String,
-    /// Accounts that may disappear in one sync before the administrator is asked, in percent (at least 5 accounts).
+    /// The percentage of accounts that may disappear in one sync before the administrator must
+    /// confirm it. The threshold is at least 5 accounts.
     pub removal_threshold_percent: u8,
-    /// Whether it is read at all.
+    /// Whether the source is synchronised.
     pub enabled: bool,
-    /// Progress: opaque watermark of the last complete reading.
+    /// The opaque watermark of the last complete sync.
     pub watermark: Option<Vec<u8>>,
-    /// Last problem in words; empty when all is well.
+    /// The last error, or empty if the source is healthy.
     pub problem: String,
 }
 
 impl SourceSpec {
-    /// [`SourceSpec::removal_threshold_percent`] where nobody chose another.
+    /// The default of [`SourceSpec::removal_threshold_percent`].
     pub const REMOVAL_THRESHOLD: u8 = 10;
-    /// Context under which `auth`'s vault seals [`SourceSpec::bind_secret`].
+    /// The context under which the vault of the `auth` crate encrypts [`SourceSpec::bind_secret`].
     pub const SECRET_CONTEXT: &'static str = "source.bind_secret";
 
-    /// Whether a host that DNS names as controller may be one: it lies in the directory's domain. Whoever forges DNS could
-    /// otherwise name a host of his own, for which any public authority has given him a certificate.
+    /// Returns whether a controller discovered through DNS is acceptable, which requires it to be
+    /// in the directory's domain. Otherwise an attacker who spoofs DNS could name a host for which
+    /// the attacker holds a valid certificate from a public CA.
     pub fn is_controller_name(&self, host: &str) -> bool {
         let plain = |name: &str| name.trim_end_matches('.').to_ascii_lowercase();
         let (host, domain) = (plain(host), plain(&self.directory_domain));
@@ -94,43 +98,43 @@ impl SourceSpec {
 /// The type and the bounds of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub enum SettingType {
-    /// true or false.
     Bool,
-    /// Whole number from `min` to `max`.
+    /// An integer from `min` to `max`, inclusive.
     Integer {
-        /// Smallest value.
         min: u64,
-        /// Largest value.
         max: u64,
     },
-    /// Text of at most so many bytes.
+    /// Free text.
     Text {
-        /// Longest value in bytes.
+        /// The maximum length in bytes.
         max: usize,
     },
-    /// Text: host names with commas between them; see [`hosts`].
+    /// A comma-separated list of host names; see [`parse_hosts`].
     Hosts {
-        /// Longest value in bytes.
+        /// The maximum length in bytes.
         max: usize,
     },
-    /// Text: addresses of ours with the domain that each belongs to; see [`domain_addresses`].
+    /// A comma-separated list of local IP addresses, each with its domain; see
+    /// [`parse_domain_addresses`].
     DomainAddresses {
-        /// Longest value in bytes.
+        /// The maximum length in bytes.
         max: usize,
     },
-    /// Text: one of these.
+    /// One of a fixed set of strings.
     Choice {
-        /// All of them.
+        /// The allowed values.
         of: &'static [&'static str],
     },
-    /// Text: networks such as `192.0.2.0/24`, single addresses and groups such as `@office`, with commas between them; see [`networks`].
+    /// A comma-separated list of networks such as `192.0.2.0/24`, single addresses, and groups such
+    /// as `@office`; see [`parse_networks`].
     Networks {
-        /// Longest value in bytes.
+        /// The maximum length in bytes.
         max: usize,
     },
 }
 
-/// Reads a list of host names with commas between them, in lower case. The error names what is none.
+/// Parses a comma-separated list of host names and converts them to lower case. The error
+/// identifies the invalid entry.
 pub fn hosts(list: &str) -> Result<Vec<String>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts
@@ -141,7 +145,7 @@ pub fn hosts(list: &str) -> Result<Vec<String>, String> {
         .collect()
 }
 
-/// Reads a list of networks and addresses with commas between them. The error names what is none.
+/// Parses a comma-separated list of networks and addresses. The error identifies the invalid entry.
 pub fn networks(list: &str) -> Result<Vec<IpNet>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts
@@ -153,7 +157,8 @@ pub fn networks(list: &str) -> Result<Vec<IpNet>, String> {
         .collect()
 }
 
-/// Reads a list such as `192.0.2.7=branch.example, 2001:db8::7=branch.example`. The error names what is not like that.
+/// Parses a list such as `192.0.2.7=branch.example, 2001:db8::7=branch.example`. The error
+/// identifies the invalid entry.
 pub fn domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     let read = |part: &str| {
@@ -166,30 +171,30 @@ pub fn domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, String> {
         .collect()
 }
 
-/// One setting.
+/// The definition of one setting.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct SettingSpec {
-    /// Name.
     pub name: &'static str,
-    /// Type and bounds.
     pub kind: SettingType,
-    /// Default, as JSON.
+    /// The default value, as JSON.
     pub default: &'static str,
-    /// What it does, with its unit.
+    /// The user-visible description, including the unit.
     pub description: &'static str,
-    /// Agreed level from which on it may be set: programs of lower levels do not know it.
+    /// The minimum cluster level at which the setting may be set. Releases of lower levels do not
+    /// know it.
     #[serde(skip)]
     pub level: u32,
 }
 
 macro_rules! settings {
     ($($(#[doc = $doc:literal])* $ident:ident = $name:literal, $kind:expr, $default:literal $(, since $level:literal)?;)*) => {
-        /// All settings. A new one, or one that takes more than before, needs `since` with a new [`posthouse_cluster::LEVEL`]
-        /// once a program without it was released.
+        /// All settings. A new setting, or one that accepts new values, needs `since` with a new
+        /// [`posthouse_cluster::LEVEL`] once a release without it exists.
         pub const SETTINGS: &[SettingSpec] = &[$(SettingSpec {
             name: $name, kind: $kind, default: $default, description: concat!($($doc),*), level: since(&[$($level)?]),
         }),*];
-        /// Names of settings, for code that reads them: `settings.integer(key::SMTP_MAX_MESSAGE)`.
+        /// The names of the settings, for code that reads them:
+        /// `settings.integer(key::SMTP_MAX_MESSAGE)`.
         pub mod key {
             $($(#[doc = $doc])* pub const $ident: &str = $name;)*
         }
@@ -203,23 +208,23 @@ const fn since(level: &[u32]) -> u32 {
     }
 }
 
-/// The row of the table for a setting.
+/// Finds the definition of a setting by name.
 pub fn spec(name: &str) -> Option<&'static SettingSpec> {
     SETTINGS.iter().find(|spec| spec.name == name)
 }
 
-/// Agreed level from which on a setting may have this value.
+/// Returns the minimum cluster level at which the setting may have this value.
 pub(crate) fn level_of(change: &SettingChange) -> u32 {
     let Some(spec) = spec(&change.name) else { return 1 };
     let names = change.value.as_ref().is_some_and(|value| value.contains('@'));
     match spec.kind {
-        // older programs know no groups of networks
+        // Releases before level 9 do not support network groups.
         SettingType::Networks { .. } if names => spec.level.max(9),
         _ => spec.level,
     }
 }
 
-/// All settings as a table in Markdown, for the guide.
+/// Renders all settings as a Markdown table for the guide.
 pub fn settings_markdown() -> String {
     let mut out =
         String::from("| setting | what it is | values | default |\n| --- | --- | --- | --- |\n");
@@ -239,7 +244,7 @@ pub fn settings_markdown() -> String {
     out
 }
 
-/// What a [`SettingType::Choice`] takes, in words.
+/// Formats the allowed values of a [`SettingType::Choice`].
 fn choices(of: &[&str], quote: &str) -> String {
     let named = |value: &&str| match value.is_empty() {
         true => "nothing".to_owned(),
@@ -250,7 +255,8 @@ fn choices(of: &[&str], quote: &str) -> String {
 }
 
 impl SettingSpec {
-    /// Checks a value against type and bounds and returns it in normal form. The error says what is wrong.
+    /// Validates a value against the type and bounds, and returns its normal form. The error
+    /// describes the expected value.
     pub fn check(&self, value: &str) -> Result<String, String> {
         let wrong = |wants: String| format!("{} wants {wants}", self.name);
         match self.kind {
@@ -295,7 +301,7 @@ impl SettingSpec {
     }
 }
 
-/// What can become of mail with an attachment of some kind.
+/// The possible actions for a message with a restricted attachment.
 const FILES: &[&str] = &["refuse", "junk", "mark"];
 
 const fn integer(min: u64, max: u64) -> SettingType {
@@ -303,190 +309,240 @@ const fn integer(min: u64, max: u64) -> SettingType {
 }
 
 settings! {
-    /// Largest message that SMTP and IMAP accept, in bytes.
+    /// Maximum size of a message that SMTP and IMAP accept, in bytes.
     SMTP_MAX_MESSAGE = "smtp.max_message_bytes", integer(64 * 1024, 256 << 20), "52428800";
-    /// Most recipients of one message.
+    /// Maximum number of recipients per message.
     SMTP_MAX_RECIPIENTS = "smtp.max_recipients", integer(1, 10_000), "500";
-    /// Most Received fields before a message counts as looping.
+    /// Maximum number of Received header fields before a message is treated as a mail loop.
     SMTP_MAX_HOPS = "smtp.max_hops", integer(5, 200), "100";
-    /// Networks of filter services, gateways and backup servers that pass mail on to this one, with commas between them: unknown recipients
-    /// that they ask for are refused one by one, and never count against their address.
+    /// Comma-separated networks of filtering services, gateways and backup MX servers that relay
+    /// mail to this server. Unknown recipients from these networks are rejected individually and
+    /// never count against the client's IP address.
     SMTP_TRUSTED_NETWORKS = "smtp.trusted_networks", SettingType::Networks { max: 4096 }, "\"\"", since 7;
-    /// What is done with mail that is not from the domain it shows, if that domain wants it refused or set aside (DMARC): `domain` does what
-    /// it wants, `junk` sets it aside at most, `nothing` only counts it.
+    /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
+    /// `domain` follows the domain's policy, `junk` at most delivers the message to Junk, and
+    /// `nothing` only counts the failure.
     FILTER_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
-    /// From so many points on, mail from outside goes into the folder for spam; 0 is never.
+    /// Spam score at or above which external mail is delivered to Junk. 0 disables this action.
     FILTER_JUNK = "filter.junk_points", integer(0, 100), "6", since 9;
-    /// From so many points on, mail from outside is refused; 0 is never.
+    /// Spam score at or above which external mail is rejected. 0 disables this action.
     FILTER_REFUSE = "filter.refuse_points", integer(0, 100), "0", since 9;
-    /// DNS lists of addresses that send spam, with commas between them, such as `zen.spamhaus.org`. Whoever names one here agrees to its terms;
-    /// where it gives out keys, the key is a part of the name. Empty: none is asked.
+    /// Comma-separated DNS block lists (DNSBLs) of IP addresses, such as `zen.spamhaus.org`. By
+    /// adding a list, you accept its terms of use. If the list requires an access key, the key is
+    /// part of the name. If empty, no list is queried.
     FILTER_ADDRESS_LISTS = "filter.address_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// DNS lists of domains that links in spam lead to, as `filter.address_lists`.
+    /// DNS block lists of the domains that links in spam point to (URIBLs), in the same format as
+    /// `filter.address_lists`.
     FILTER_LINK_LISTS = "filter.link_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// Addresses that nobody uses, with commas between them: whoever writes to one of them is a spammer, and other mail is compared with it.
+    /// Comma-separated spam trap addresses that nobody uses. Anyone who sends to them is treated as
+    /// a spammer, and other mail is compared with those messages.
     FILTER_TRAPS = "filter.traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
-    /// A filter of your own that mail from outside is rated by as well: `rspamd://host:11333` or `spamd://host:783`. Empty: none.
+    /// An external spam filter that also scores external mail: `rspamd://host:11333` or
+    /// `spamd://host:783`. If empty, none is used.
     FILTER_RATER = "filter.rater", SettingType::Text { max: 512 }, "\"\"", since 9;
-    /// Virus scanners, with commas between them: `clamd://host:3310`, `icap://host:1344/service`, `milter://host:7357`. The first that answers
-    /// decides. Empty: none.
+    /// Comma-separated virus scanners: `clamd://host:3310`, `icap://host:1344/service` or
+    /// `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
+    /// scanned.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"", since 9;
-    /// Minutes that mail waits for a virus scanner that does not answer. After them it is delivered and marked as not scanned; 0: it waits until
-    /// one answers.
+    /// Minutes that mail waits for an unresponsive virus scanner. After this timeout, the mail is
+    /// delivered and marked as not scanned. With 0, mail waits until a scanner responds.
     FILTER_SCANNER_PATIENCE = "filter.scanner_patience_minutes", integer(0, 10_080), "30", since 9;
-    /// What is done with mail that has a program or a script attached, within archives too.
+    /// Action for mail with an executable or script attached, including inside archives.
     FILES_PROGRAMS = "attachments.programs", SettingType::Choice { of: FILES }, "\"refuse\"", since 9;
-    /// What is done with Office files that have macros.
+    /// Action for mail with Office files that contain macros.
     FILES_MACROS = "attachments.macros", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
-    /// What is done with archives and documents that need a password.
+    /// Action for mail with password-protected archives or documents.
     FILES_ENCRYPTED = "attachments.encrypted", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
-    /// What is done with attachments that cannot be looked into: damaged, of an unknown packing, or beyond a limit.
+    /// Action for mail with attachments that cannot be inspected because they are damaged, use an
+    /// unknown archive format or exceed a limit.
     FILES_UNCHECKED = "attachments.unchecked", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
-    /// What is done with attached web pages, which often ask for passwords.
+    /// Action for mail with HTML attachments, which are often used for phishing.
     FILES_PAGES = "attachments.pages", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
-    /// Whether the mail of your own users is refused, too, if it has a program or a script attached.
+    /// Whether mail from your own users is also rejected if it has an executable or script
+    /// attached.
     FILES_SENT = "attachments.check_sent", SettingType::Bool, "true", since 9;
-    /// Addresses and domains with commas between them: what they have proven to have sent may have any attachment, and so may what goes to these
-    /// addresses of yours, groups among them.
+    /// Comma-separated addresses and domains that are exempt from attachment rules. The exemption
+    /// covers mail that is verified as coming from them, and mail sent to the local addresses in
+    /// the list, including groups.
     FILES_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
-    /// Networks of devices and programs that may send mail to outside without signing on, with commas between them: scanners, telephone systems.
+    /// Comma-separated networks of devices and applications that may send external mail without
+    /// signing in, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
-    /// Most recipients outside that a user may write to within an hour; 0 is unlimited. A stolen account sends no more than that.
+    /// Maximum number of external recipients per user per hour. 0 means unlimited. This limits the
+    /// damage from a compromised account.
     OUTSIDE_HOURLY = "smtp.outside_recipients_hourly", integer(0, 1_000_000), "500", since 9;
-    /// Most recipients outside that a user may write to within a day; 0 is unlimited.
+    /// Maximum number of external recipients per user per day. 0 means unlimited.
     OUTSIDE_DAILY = "smtp.outside_recipients_daily", integer(0, 10_000_000), "2000", since 9;
-    /// What others are told about encrypted connections to your servers (MTA-STS): `testing` lets them report what goes wrong, `enforce` makes them
-    /// wait rather than send in clear, `none` tells them nothing.
+    /// The MTA-STS policy mode for your servers: `testing` asks senders to report TLS failures,
+    /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
+    /// policy.
     MTA_STS = "smtp.mta_sts", SettingType::Choice { of: &["none", "testing", "enforce"] }, "\"testing\"", since 9;
-    /// Send the logs to a syslog server, as `host` or `host:port` (UDP, RFC 5424), or `tcp://host:port`. Empty: none.
+    /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
+    /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;
-    /// Sign in an address after which anything may stand: with `+`, `anna+shop` reaches `anna`, unless somebody has exactly this address. The
-    /// same goes for groups, aliases and rooms.
+    /// Separator for subaddresses (plus addressing). With `+`, mail for `anna+shop` reaches `anna`,
+    /// unless an account has exactly that address. This also applies to groups, aliases and rooms.
     SUBADDRESS_SIGN = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;
-    /// Most connections of one address to one service at a time, and of one user; who has signed on does not count for the address.
+    /// Maximum number of concurrent connections to one service, per IP address and per user.
+    /// Connections that have signed in do not count towards the limit of the IP address.
     SESSIONS_PER_ADDRESS = "sessions.per_address", integer(1, 100_000), "200";
-    /// Most connections to one service at a time.
+    /// Maximum number of concurrent connections to one service.
     SESSIONS_TOTAL = "sessions.total", integer(10, 1_000_000), "10000";
-    /// Seconds that a signed-on client may be silent.
+    /// Idle timeout for a client that has signed in, in seconds.
     SESSION_IDLE = "sessions.idle_seconds", integer(60, 86_400), "1800";
-    /// Failed sign-ons of one account within the window before it is locked out.
+    /// Number of failed sign-in attempts for one account within the window before the account is
+    /// locked out.
     LOCKOUT_ACCOUNT = "auth.lockout.account_failures", integer(3, 1_000), "10";
-    /// Failed sign-ons from one address within the window before it is locked out.
+    /// Number of failed sign-in attempts from one IP address within the window before the address
+    /// is locked out.
     LOCKOUT_ADDRESS = "auth.lockout.address_failures", integer(3, 100_000), "50";
-    /// Length of the lock-out and of the window, in seconds.
+    /// Duration of a lockout and of the window in which failures are counted, in seconds.
     LOCKOUT_SECONDS = "auth.lockout.seconds", integer(10, 86_400), "300";
-    /// Fewest characters of a new password of a local user.
+    /// Minimum number of characters in a local user's new password.
     PASSWORD_MIN_LENGTH = "auth.password.min_length", integer(10, 128), "10", since 5;
-    /// Kinds of characters that a new local password has at least, of small letters, capitals, digits and others.
+    /// Minimum number of character classes in a local user's new password. The classes are
+    /// lower-case letters, upper-case letters, digits and other characters.
     PASSWORD_CLASSES = "auth.password.classes", integer(1, 4), "1", since 5;
-    /// Last passwords of a local user that are not taken again, the present one included; 0 is none.
+    /// Number of recent passwords, including the current one, that a local user cannot reuse. 0
+    /// disables the password history.
     PASSWORD_HISTORY = "auth.password.history", integer(0, 24), "0", since 5;
-    /// Days after which a local user must change the password; 0 is never.
+    /// Days after which a local user must change the password. With 0, passwords never expire.
     PASSWORD_MAX_AGE = "auth.password.max_age_days", integer(0, 3_650), "0", since 5;
-    /// Verify passwords of mapped users by Kerberos, proven against the keytab, instead of an LDAP bind.
+    /// Verify the passwords of mapped users with Kerberos, validated against the keytab, instead of
+    /// with an LDAP bind.
     PASSWORD_BY_KERBEROS = "auth.password_by_kerberos", SettingType::Bool, "false", since 2;
-    /// Offer SCRAM-SHA-256: `auto` where everybody's password is known here and works by it, `always`, or `never`. Clients that see it
-    /// try no other mechanism when it fails.
+    /// When to offer SCRAM-SHA-256: `auto` (if the passwords of all users are known here and work
+    /// with it), `always` or `never`. Clients that are offered it do not fall back to another
+    /// mechanism when it fails.
     SCRAM = "auth.scram", SettingType::Text { max: 8 }, "\"auto\"", since 5;
-    /// Let clients see SCRAM-SHA-256-PLUS, which binds a sign-on to its TLS connection, beside SCRAM-SHA-256. mutt and neomutt choose it
-    /// then, cannot do it, and fail. Clients that are told to use it can always do so.
+    /// Advertise SCRAM-SHA-256-PLUS, which binds authentication to the TLS connection, in addition
+    /// to SCRAM-SHA-256. mutt and neomutt then select it but fail to complete it. Clients that are
+    /// configured to use it can always do so.
     SCRAM_PLUS = "auth.scram_plus", SettingType::Bool, "false", since 7;
-    /// Ask clients of mail and address book for a certificate, with which they can sign on (EXTERNAL).
+    /// Request a certificate from mail and address book clients, with which they can sign in (SASL
+    /// EXTERNAL).
     CLIENT_CERTIFICATES = "auth.certificates.ask", SettingType::Bool, "false", since 5;
-    /// Authorities, in PEM, whose certificates are believed when they name a user (UPN or address); empty: only certificates that are
-    /// registered for a user.
+    /// CA certificates, in PEM format, that are trusted to issue client certificates that identify
+    /// a user by UPN or address. If empty, only certificates that are registered for a user are
+    /// accepted.
     CLIENT_AUTHORITIES = "auth.certificates.authorities", SettingType::Text { max: 65536 }, "\"\"", since 5;
-    /// Addresses of the nodes that belong to a domain, as `192.0.2.7=branch.example` with commas between them: whoever connects there signs
-    /// on with the bare name of a user of that domain.
+    /// Comma-separated IP addresses of the nodes, each with its domain, such as
+    /// `192.0.2.7=branch.example`. Users of that domain who connect to the address can sign in
+    /// without the domain name.
     DOMAIN_ADDRESSES = "auth.domain_addresses", SettingType::DomainAddresses { max: 4096 }, "\"\"", since 6;
-    /// Take Kerberos tickets that are encrypted with RC4. Weak: only for a directory that cannot do better yet.
+    /// Accept Kerberos tickets that are encrypted with RC4. RC4 is weak, so enable this only for a
+    /// directory that does not yet support stronger encryption.
     KERBEROS_RC4 = "auth.kerberos.rc4", SettingType::Bool, "false";
-    /// Take Kerberos tickets under TLS only. Otherwise who can change what is sent on an unprotected connection can use a session that was
-    /// begun on it with a ticket.
+    /// Accept Kerberos tickets only over TLS. Otherwise an attacker who can modify the traffic on
+    /// an unencrypted connection can take over a session that was authenticated with a ticket.
     KERBEROS_TLS = "auth.kerberos.require_tls", SettingType::Bool, "false", since 6;
-    /// Networks whose clients may sign on by NTLM, with commas between them; empty: nobody.
+    /// Comma-separated networks whose clients may sign in with NTLM. If empty, NTLM is disabled.
     NTLM_NETWORKS = "auth.ntlm.networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
-    /// Refuse NTLM of clients that are not bound to their TLS connection (channel binding, also called extended protection).
+    /// Reject NTLM authentication that is not bound to the TLS connection (channel binding, also
+    /// called Extended Protection).
     NTLM_REQUIRE_BINDING = "auth.ntlm.require_channel_binding", SettingType::Bool, "true", since 5;
-    /// Keep an encrypted NT hash of local passwords that are set or proven from now on, so that local users can sign on by NTLM.
+    /// Store an encrypted NT hash whenever a local password is set or verified, so that local users
+    /// can sign in with NTLM.
     NTLM_LOCAL_HASHES = "auth.ntlm.local_hashes", SettingType::Bool, "false", since 5;
-    /// How far the time in an NTLM response may be off, in seconds.
+    /// Maximum clock skew of the timestamp in an NTLM response, in seconds.
     NTLM_MAX_SKEW = "auth.ntlm.max_skew_seconds", integer(30, 604_800), "1800", since 5;
-    /// Further names by which clients reach the nodes, such as one that leads to all of them; they stand in the certificates that nodes
-    /// make themselves.
+    /// Additional host names by which clients reach the nodes, such as a name that resolves to all
+    /// of them. They are included in the certificates that the nodes generate.
     TLS_NAMES = "tls.names", SettingType::Hosts { max: 4096 }, "\"\"", since 5;
-    /// Order the certificate for clients from an authority by ACME (RFC 8555), and renew it. `true` says that you agree to the terms of
-    /// service of that authority. It asks port 443 of the nodes for each name.
+    /// Obtain and renew the client-facing certificate from a CA with ACME (RFC 8555). Setting this
+    /// to `true` accepts the CA's terms of service. The CA connects to port 443 of the nodes to
+    /// validate each name.
     ACME = "tls.acme.agreed", SettingType::Bool, "false", since 7;
-    /// Directory URL of that authority; the default is Let's Encrypt.
+    /// ACME directory URL of the CA. The default is Let's Encrypt.
     ACME_DIRECTORY = "tls.acme.directory", SettingType::Text { max: 512 }, "\"https://acme-v02.api.letsencrypt.org/directory\"", since 7;
-    /// Names to order a certificate for; empty: `tls.names` and the hosts of all nodes, without those that no public authority certifies.
+    /// Host names for which the certificate is ordered. If empty, `tls.names` and the host names of
+    /// all nodes are used, except those that public CAs do not certify.
     ACME_NAMES = "tls.acme.names", SettingType::Hosts { max: 4096 }, "\"\"", since 7;
-    /// Address that the authority may write to; empty: none.
+    /// Contact email address for the CA. If empty, none is given.
     ACME_CONTACT = "tls.acme.contact", SettingType::Text { max: 254 }, "\"\"", since 7;
-    /// Authorities, in PEM, that the directory URL's own certificate may come from; empty: those that the system trusts.
+    /// CA certificates, in PEM format, that are trusted for the ACME directory URL. If empty, the
+    /// system's trust store is used.
     ACME_AUTHORITIES = "tls.acme.authorities", SettingType::Text { max: 65536 }, "\"\"", since 7;
-    /// Let computers outside the office get tickets over HTTPS (MS-KKDCP, path /KdcProxy).
+    /// Allow computers outside the office network to obtain Kerberos tickets over HTTPS (MS-KKDCP,
+    /// path /KdcProxy).
     KDC_PROXY = "http.kdc_proxy", SettingType::Bool, "false", since 5;
-    /// Networks whose clients are never locked out by address, with commas between them: proxies, web mail of others.
+    /// Comma-separated networks that are exempt from IP address lockout, such as proxies and
+    /// third-party webmail servers.
     LOCKOUT_EXEMPT = "auth.lockout.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
-    /// Wrong passwords of one account that are passed on to its directory within the window; keep it below the directory's own limit.
+    /// Maximum number of wrong passwords per account that are forwarded to its directory within the
+    /// window. Keep this below the directory's own lockout threshold.
     UPSTREAM_FAILURES = "auth.upstream.failures", integer(1, 20), "3", since 5;
-    /// Length of that window in seconds; a wrong password is not passed on again within it.
+    /// Duration of the window for `auth.upstream.failures`, in seconds. The same wrong password is
+    /// not forwarded twice within it.
     UPSTREAM_SECONDS = "auth.upstream.seconds", integer(60, 86_400), "1800", since 5;
-    /// Hours that the last right password of a mapped user counts while its directory does not answer; 0 is never.
+    /// Hours for which a mapped user's last valid password is accepted while the directory is
+    /// unreachable. 0 disables cached passwords.
     CACHED_PASSWORDS_HOURS = "auth.cached_passwords_hours", integer(0, 8_760), "72", since 5;
-    /// Whoever has a second factor needs application passwords (or tickets) outside of the web pages.
+    /// Require users who have a second factor to use app passwords or Kerberos tickets everywhere
+    /// except in the web UI.
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true", since 5;
-    /// Seconds after which a web sign-on ends.
+    /// Maximum lifetime of a web session, in seconds.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";
-    /// Seconds without a key or a click after which a web sign-on ends; 0 is never.
+    /// Seconds without keyboard or mouse activity after which a web session ends. 0 disables the
+    /// idle timeout.
     WEB_IDLE = "http.idle_seconds", integer(0, 2_592_000), "0", since 11;
-    /// A web sign-on holds only in the network where it was made (IPv4 /24, IPv6 /56). Phones change theirs often.
+    /// Restrict a web session to the network in which the user signed in (IPv4 /24, IPv6 /56).
+    /// Phones change networks often.
     WEB_SAME_NETWORK = "http.same_network", SettingType::Bool, "false", since 11;
-    /// Pictures that mail names at other servers are fetched by the nodes, for whoever asks to see them. Otherwise they are never shown.
+    /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
+    /// remote images are never shown.
     WEB_REMOTE_PICTURES = "http.remote_pictures", SettingType::Bool, "true", since 11;
-    /// Most entries that one address book search returns.
+    /// Maximum number of entries that one address book search returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
-    /// Longest time of one address book search, in seconds.
+    /// Time limit of one address book search, in seconds.
     LDAP_TIME_LIMIT = "ldap.time_limit_seconds", integer(1, 3_600), "30";
-    /// Seconds within which the address book searches and entries of a user are counted on a node.
+    /// Duration of the window in which each node counts a user's address book searches and returned
+    /// entries, in seconds.
     LDAP_USER_WINDOW = "ldap.user_window_seconds", integer(1, 86_400), "3600", since 5;
-    /// Most address book searches of one user within the window; 0 is unlimited.
+    /// Maximum number of address book searches per user within the window. 0 means unlimited.
     LDAP_USER_SEARCHES = "ldap.user_searches", integer(0, 1_000_000_000), "20000", since 5;
-    /// Most address book entries that are sent to one user within the window; 0 is unlimited.
+    /// Maximum number of address book entries returned to one user within the window. 0 means
+    /// unlimited.
     LDAP_USER_ENTRIES = "ldap.user_entries", integer(0, 1_000_000_000), "100000", since 5;
-    /// Show everybody only people, groups and rooms of the own domain in the address book: for companies that share a server.
+    /// Restrict each user's address book to the people, groups and rooms of the user's own domain.
+    /// This is intended for organisations that share a server.
     LDAP_OWN_DOMAIN_ONLY = "ldap.own_domain_only", SettingType::Bool, "false", since 7;
-    /// Language that the address book sorts by, such as `de` or `de-u-co-phonebk`; empty: the order that most languages share.
+    /// Language by which the address book is sorted, such as `de` or `de-u-co-phonebk`. If empty, a
+    /// language-neutral order is used.
     LDAP_SORT_LANGUAGE = "ldap.sort_language", SettingType::Text { max: 35 }, "\"\"", since 5;
-    /// Days after which the password of a machine account in a directory is changed; 0: never.
+    /// Days after which the password of a machine account in a directory is rotated. 0 disables
+    /// rotation.
     MACHINE_PASSWORD_DAYS = "directory.machine_password_days", integer(0, 3_650), "30", since 5;
-    /// Hours that tickets with the former key of a machine account are taken after a change.
+    /// Hours for which tickets issued for a machine account's previous key are still accepted after
+    /// a rotation.
     MACHINE_OVERLAP_HOURS = "directory.machine_key_overlap_hours", integer(1, 720), "24", since 5;
-    /// Seconds between readings of a source.
+    /// Seconds between synchronisations of a source.
     SOURCE_INTERVAL = "sources.interval_seconds", integer(5, 86_400), "30";
-    /// Hours after which the sender is told that a message is late.
+    /// Hours after which the sender is notified that a message is delayed.
     QUEUE_DELAY_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
-    /// Hours after which a message is given up.
+    /// Hours after which an undeliverable message is bounced.
     QUEUE_GIVE_UP_HOURS = "queue.give_up_hours", integer(1, 720), "120";
-    /// Mailbox quota in bytes of everybody who has none of his own; 0 is unlimited. Users who are made get it as their own.
+    /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
+    /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";
-    /// Seconds that a node may be out of reach before its part is given to another one.
+    /// Seconds for which a node may be unreachable before its replicas are reassigned to another
+    /// node.
     CLUSTER_REPLACE_AFTER = "cluster.replace_after_seconds", integer(30, 604_800), "600", since 2;
-    /// Replicas that new stores get.
+    /// Number of replicas of a new store.
     CLUSTER_REPLICAS = "cluster.replicas", integer(1, 5), "3", since 2;
-    /// Most bytes per second to fill new replicas: what a node sends of databases and fetches of messages; 0 is unlimited.
+    /// Maximum rate for seeding new replicas, in bytes per second. It covers the databases that a
+    /// node sends and the messages that it fetches. 0 means unlimited.
     CLUSTER_RESEED_RATE = "cluster.reseed_bytes_per_second", integer(0, 10 << 30), "67108864", since 2;
-    /// Most bytes per second that moves of mailboxes copy on a node; 0 is unlimited.
+    /// Maximum rate at which mailbox moves copy data on one node, in bytes per second. 0 means
+    /// unlimited.
     CLUSTER_MOVE_RATE = "cluster.move_bytes_per_second", integer(0, 10 << 30), "67108864", since 2;
-    /// Mailboxes that a store moves at the same time.
+    /// Maximum number of concurrent mailbox moves per store.
     CLUSTER_MOVES = "cluster.moves_at_once", integer(1, 64), "2", since 2;
-    /// Minutes that an invitation works.
+    /// Minutes for which an invitation is valid.
     CLUSTER_INVITE_MINUTES = "cluster.invite_minutes", integer(1, 10_080), "60", since 2;
-    /// Whether a node that joins with a code waits until an administrator lets it in.
+    /// Whether a node that joins with an invitation code must wait for an administrator's approval.
     CLUSTER_CONFIRM_JOINS = "cluster.confirm_joins", SettingType::Bool, "false", since 6;
-    /// Port to send to at next hops. 25 but for tests.
+    /// Destination port for SMTP connections to next hops. Change it from 25 only for tests.
     SMTP_REMOTE_PORT = "smtp.remote_port", integer(1, 65_535), "25";
 }
 

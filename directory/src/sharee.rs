@@ -1,45 +1,47 @@
-//! What people call those with whom they share: one spelling for pages, commands and mail programs.
+//! Converts between sharees and their names. The web UI, the command line and mail clients all use
+//! the same syntax.
 
 use uuid::Uuid;
 
 use crate::{AccountId, AccountView, Directory, DomainId, KindView, PersonQuery, Share};
 
-/// Stands for the users of all domains (RFC 4314 §2).
+/// The identifier for the users of all domains (RFC 4314 §2).
 const ANYONE: &str = "anyone";
 
-/// Whom somebody can name.
+/// The set of accounts that a caller may name as sharees.
 #[derive(Clone, Copy, Debug)]
 pub struct Sight {
-    /// Names without a domain are looked for here first.
+    /// The domain that takes precedence for unqualified names.
     pub home: DomainId,
-    /// Only of this domain.
+    /// If set, only accounts in this domain are visible.
     pub only: Option<DomainId>,
-    /// Also those whom the address book does not show.
+    /// Whether accounts that are hidden from the address book are visible.
     pub hidden: bool,
 }
 
-/// Why a name means nobody with whom something can be shared.
+/// The reason why a name does not identify a valid sharee.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoSharee {
-    /// Nobody who can be seen.
+    /// No visible account has this name.
     #[error("the address book has nobody called {0}")]
     Nobody(String),
-    /// More than one.
+    /// Several accounts have this name.
     #[error("there are several called {0}")]
     Several(String),
-    /// A contact or a room.
+    /// The name belongs to a contact or a room.
     #[error("{0} has no mailbox here that could show it")]
     NoMailbox(String),
 }
 
 impl Directory {
-    /// What a user who owns something sees.
+    /// Returns the scope that applies to an owner in the given domain.
     pub fn sight(&self, home: DomainId) -> Sight {
         let only = self.flag(crate::key::LDAP_OWN_DOMAIN_ONLY).then_some(home);
         Sight { home, only, hidden: false }
     }
 
-    /// Who is meant: a user or a group by address, name or id, all users of a domain by `@domain`, or `anyone`.
+    /// Resolves a sharee: a user or group by address, name or id, all users of a domain by
+    /// `@domain`, or `anyone`.
     pub fn sharee(&self, who: &str, sight: Sight) -> Result<AccountId, NoSharee> {
         let (wanted, nobody) = (who.trim().to_lowercase(), || NoSharee::Nobody(who.to_owned()));
         let is_seen = |domain: DomainId| sight.only.is_none_or(|only| only == domain);
@@ -93,7 +95,8 @@ impl Directory {
         }
     }
 
-    /// What [`Self::sharee`] takes for somebody. `None`: there is no such account or domain any more.
+    /// Returns the name that [`Self::resolve_sharee`] accepts for a sharee, or `None` if the
+    /// account or domain has been removed.
     pub fn sharee_name(&self, who: AccountId) -> Option<String> {
         if who == Share::EVERYBODY {
             return Some(ANYONE.to_owned());

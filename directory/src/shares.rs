@@ -1,5 +1,5 @@
-//! Who sees folders of somebody else. The rights stand here, not in the folder's store: any node answers at once what is shared with
-//! somebody, wherever the folder is.
+//! Folder shares. They are stored in the directory rather than in the folder's store, so that any
+//! node can immediately list what is shared with a user, wherever the folders are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,56 +8,55 @@ use uuid::Uuid;
 
 use crate::{Account, AccountId, Change, Directory, DomainId, Space};
 
-/// What somebody may do with a folder of somebody else. Ordered by strength.
+/// The access that a share grants to another user's folder, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Access {
-    /// See when the events of a calendar take place. Nothing in folders of other kinds.
+    /// Free/busy access to a calendar. It grants nothing on other folder types.
     Busy,
-    /// Read it; private events only as busy.
+    /// Read access. Private events appear only as busy time.
     Read,
-    /// Change what is in it as well.
+    /// Read access, and the right to change the folder's contents.
     Write,
-    /// Share and rename it as well.
+    /// Write access, and the right to share and rename the folder.
     Own,
 }
 
-/// A folder that is shared with a user or a group. Each has a document of its own: two who share at the same moment do not undo each
-/// other's change.
+/// A grant of access to one folder for a user or group. Each grant is a separate document, so
+/// concurrent changes do not overwrite each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
-    /// Whose it is.
     pub owner: AccountId,
-    /// Its number in the store, or [`Share::ALL`].
+    /// The folder's id in the store, or [`Share::ALL`].
     pub folder: u64,
-    /// The user or group that sees it, [`Share::domain`] or [`Share::EVERYBODY`].
+    /// A user, a group, [`Share::domain`] or [`Share::EVERYBODY`].
     pub who: AccountId,
-    /// What may be done.
     pub access: Access,
 }
 
 impl Share {
-    /// Most users and groups of one folder.
+    /// The maximum number of grantees of one folder.
     pub const MAX: usize = 500;
-    /// Agreed level from which on there are any.
+    /// The minimum cluster level for shares.
     pub const LEVEL: u32 = 10;
-    /// Stands for all folders of a mailbox. Stores count from 1.
+    /// The folder id that stands for all folders of a mailbox. Real folder ids start at 1.
     pub const ALL: u64 = 0;
-    /// Stands for the users of all domains.
+    /// The grantee that stands for the users of all domains.
     pub const EVERYBODY: AccountId = AccountId(Uuid::nil());
 
-    /// Stands for the users of a domain.
+    /// Returns the grantee that stands for the users of a domain.
     pub const fn domain(domain: DomainId) -> AccountId {
         AccountId(domain.0)
     }
 
-    /// The change that shares a folder with somebody, or no more.
+    /// Returns the change that grants access to a folder, or revokes it for `None`.
     pub fn set(owner: AccountId, folder: u64, who: AccountId, access: Option<Access>) -> Change {
         let value = access.and_then(|access| serde_json::to_string(&access).ok());
         Change::PutDocument { space: Space::Share, key: key(owner, folder, who), value }
     }
 
-    /// The change by which somebody says whether his programs show a folder that he may see. `None`: they do, unless it is a room's.
+    /// Returns the change that sets whether `viewer` subscribes to a shared folder. With `None`,
+    /// the folder is subscribed unless it belongs to a room.
     pub fn subscribe(viewer: AccountId, owner: AccountId, folder: u64, is: Option<bool>) -> Change {
         let value = is.map(|is| is.to_string());
         Change::PutDocument { space: Space::Subscription, key: key(viewer, folder, owner), value }
@@ -69,7 +68,8 @@ impl Share {
     }
 }
 
-/// The documents go with the first account.
+/// Returns the key prefix for a folder. The documents are removed together with the account
+/// `first`.
 pub(crate) fn prefix(first: AccountId, folder: u64) -> Vec<u8> {
     [first.0.as_bytes().as_slice(), &folder.to_be_bytes()].concat()
 }
@@ -85,27 +85,27 @@ pub(crate) fn read_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
     Some((AccountId(first), u64::from_be_bytes(*folder), AccountId(second)))
 }
 
-/// What of one mailbox is open to somebody: by its shares, as a member of a shared mailbox, or as who looks after a room or books it.
+/// A user's access to another mailbox: through shares, as a member of a shared mailbox, or as a
+/// manager or booker of a room.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
-    /// Whose mailbox.
     pub owner: AccountId,
     pub(crate) folders: BTreeMap<u64, Access>,
     pub(crate) unsubscribed: BTreeSet<u64>,
 }
 
 impl Opened {
-    /// The strongest right to a folder. With [`Share::ALL`]: what holds for all of them.
+    /// Returns the strongest access to a folder. For [`Share::ALL`], it returns the access that
+    /// applies to all folders.
     pub fn access(&self, folder: u64) -> Option<Access> {
         self.folders.get(&folder).max(self.folders.get(&Share::ALL)).copied()
     }
 
-    /// Whether the viewer wants to see the folder in his programs.
     pub fn is_subscribed(&self, folder: u64) -> bool {
         !self.unsubscribed.contains(&folder)
     }
 
-    /// Whether the folder is shared by its number, not as one of all.
+    /// Returns whether the folder is shared individually rather than through [`Share::ALL`].
     pub fn names(&self, folder: u64) -> bool {
         self.folders.contains_key(&folder)
     }
@@ -122,27 +122,27 @@ impl Directory {
         all.iter().filter_map(|(key, text)| Share::read(key, text)).collect()
     }
 
-    /// Who sees a folder.
     pub fn share(&self, owner: AccountId, folder: u64) -> Vec<Share> {
         self.shares(&prefix(owner, folder))
     }
 
-    /// Everything that somebody shares.
+    /// Returns all shares that `owner` has granted.
     pub fn shares_of(&self, owner: AccountId) -> Vec<Share> {
         self.shares(owner.0.as_bytes())
     }
 
-    /// Mailboxes of others of which somebody sees something, by their ids.
+    /// Returns the other mailboxes to which `user` has any access, sorted by id.
     pub fn shared_with(&self, user: AccountId) -> Vec<Opened> {
         self.read(|index| index.opened(user, None))
     }
 
-    /// The same for one of them.
+    /// Returns the access that `user` has to the mailbox of `owner`.
     pub fn opened(&self, user: AccountId, owner: AccountId) -> Option<Opened> {
         self.read(|index| index.opened(user, Some(owner))).pop()
     }
 
-    /// The rights that a new folder begins with: those of the one above it (RFC 4314 §4). A public one at the top is read by its domain.
+    /// Returns the changes that give a new folder the shares of its parent (RFC 4314 §4). A
+    /// top-level public folder is readable by its domain.
     pub fn first_shares(&self, owner: &Account, parent: Option<u64>, folder: u64) -> Vec<Change> {
         let set = |who, access| Share::set(owner.id, folder, who, Some(access));
         match parent {
@@ -154,7 +154,8 @@ impl Directory {
         }
     }
 
-    /// The changes that go with the removal of a folder.
+    /// Returns the changes that remove the shares and the publication of a folder that is being
+    /// deleted.
     pub fn unshare(&self, owner: AccountId, folder: u64) -> Vec<Change> {
         let shares = self.share(owner, folder).into_iter();
         let shares = shares.map(|share| Share::set(owner, folder, share.who, None));

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The most subauthorities that a SID may have.
+/// The maximum number of subauthorities in a SID.
 const MAX_SUBAUTHORITIES: u8 = 15;
 
 /// A security identifier (SID) in its string format, such as `S-1-5-21-1-2-3-1104`.

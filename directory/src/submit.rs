@@ -1,4 +1,4 @@
-//! How a change gets to the leader of the domain group, and what is said when it cannot.
+//! Submits changes to the leader of the domain group, and reports why a submission failed.
 
 use std::{pin::pin, time::Duration};
 
@@ -7,15 +7,16 @@ use posthouse_cluster::{Group, NodeId, ProposeError, env::Clock, network::Networ
 
 use crate::{ChangeError, ChangeRefusal};
 
-/// How long a change waits for a majority: an election takes less.
+/// How long a change waits for a quorum. An election takes less time than this.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// How often it is looked for.
+/// The interval between quorum checks.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Submits a command, on any node. Its id makes repeating it harmless.
+/// Submits a command from any node. The command's id makes retries idempotent.
 ///
-/// Nothing is submitted before a majority is known: [`ChangeError::NoMajority`] means that nothing was and will be changed.
-/// One that gets lost in the middle is [`ChangeError::Unavailable`]: then nobody can know yet.
+/// Nothing is submitted until a quorum is known to exist, so [`ChangeError::NoQuorum`] guarantees
+/// that the change has not been and will not be applied. If the quorum is lost after submission,
+/// the result is [`ChangeError::Unavailable`] and the outcome is unknown.
 pub(crate) async fn submit(
     group: &Group,
     clock: &dyn Clock,
@@ -45,7 +46,7 @@ pub(crate) async fn submit(
     }
 }
 
-/// Whether there is a majority, or comes back soon.
+/// Returns whether a quorum exists or appears within [`QUORUM_TIMEOUT`].
 async fn regained(group: &Group, clock: &dyn Clock) -> bool {
     let end = clock.monotonic() + PATIENCE;
     loop {
@@ -59,7 +60,7 @@ async fn regained(group: &Group, clock: &dyn Clock) -> bool {
     }
 }
 
-/// Returns when there has been no majority for a while.
+/// Returns once the quorum has been missing for [`QUORUM_TIMEOUT`].
 async fn lost(group: &Group, clock: &dyn Clock) {
     loop {
         clock.sleep(PATIENCE).await;
@@ -69,7 +70,8 @@ async fn lost(group: &Group, clock: &dyn Clock) {
     }
 }
 
-/// Who does not answer, in words for [`ChangeError::NoMajority`]; empty where that is not known.
+/// Describes the unreachable voters for [`ChangeError::NoQuorum`]. Returns an empty string if none
+/// is known.
 pub(crate) fn missing(group: &Group, network: &dyn Network) -> String {
     let members = group.members();
     let silent: Vec<NodeId> = network

@@ -1,4 +1,4 @@
-//! A state machine without a cluster, and short ways to make things for it.
+//! Test support: a state machine without a cluster, and constructors for test data.
 
 use std::sync::Arc;
 
@@ -23,10 +23,10 @@ pub(crate) fn id(number: u128) -> AccountId {
     AccountId(Uuid::from_u128(number))
 }
 
-/// When mail is sent in tests: after the clock of all changes.
+/// The time at which tests resolve addresses. It is later than the timestamps of all changes.
 pub(crate) const NOW: Timestamp = Timestamp(1_000_000_000);
 
-/// A machine in a folder of its own.
+/// A state machine in its own temporary folder.
 pub(crate) struct Lab {
     pub(crate) folder: TempDir,
     pub(crate) live: Arc<Live>,
@@ -36,7 +36,7 @@ pub(crate) struct Lab {
 }
 
 impl Lab {
-    /// With nothing in it.
+    /// Creates an empty directory.
     pub(crate) fn empty() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let live = Arc::new(Live::new());
@@ -44,7 +44,8 @@ impl Lab {
         Self { folder, live, machine, index: 0, log: Vec::new() }
     }
 
-    /// With the primary domain `example.test`, also called `example.org`, and `other.test`.
+    /// Creates a directory with the primary domain `example.test`, its alias `example.org`, and the
+    /// domain `other.test`.
     pub(crate) fn new() -> Self {
         let mut lab = Self::empty();
         lab.ok(Change::PutDomain(domain(DOMAIN, "example.test", &["example.org"])));
@@ -87,7 +88,7 @@ impl Lab {
         self.live.index.read().entry(id).unwrap().account().unwrap()
     }
 
-    /// Names of the mailboxes and addresses that mail goes to, sorted.
+    /// Returns the sorted mailbox names and remote addresses to which `address` resolves.
     pub(crate) fn targets(&self, address: &str) -> Vec<String> {
         let index = self.live.index.read();
         let mut names: Vec<String> = index
@@ -154,7 +155,7 @@ pub(crate) fn alias(number: u128, name: &str, targets: &[&str]) -> Account {
     account(number, name, Kind::Alias(AliasInfo { targets }))
 }
 
-/// The same account, as its source has it.
+/// Marks an account as mapped from the test source.
 pub(crate) fn mapped(mut account: Account, key: u8) -> Account {
     let dn = format!("cn={}", account.name);
     account.origin = Origin::Mapped { source: SOURCE, key: vec![key], dn };

@@ -1,4 +1,4 @@
-//! Times with a name, such as `office`: `Mon-Fri 08:00-18:00`.
+//! Named time ranges, such as `office` for `Mon-Fri 08:00-18:00`.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,23 +7,22 @@ use crate::{Change, Directory, NetworkGroup, Space};
 const DAY: u32 = 24 * 60;
 const WEEK: u32 = 7 * DAY;
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
-/// Longest list in bytes.
+/// The maximum length of a schedule, in bytes.
 const MAX: usize = 4096;
 
-/// Times that have a name.
+/// The stored definition of a named time range.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TimeRange {
-    /// What [`Times::parse`] reads.
+    /// The schedule, in the syntax of [`TimeSchedule::parse`].
     pub times: String,
-    /// For people.
     pub description: String,
 }
 
-/// A minute as a clock on the wall shows it.
+/// A wall-clock time with a resolution of one minute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LocalTime {
-    /// Year, month and day, each from 1 on.
+    /// The year, month and day. The month and day start at 1.
     pub date: (i32, u8, u8),
     /// Minutes since midnight.
     pub minute: u32,
@@ -31,16 +30,17 @@ pub struct LocalTime {
     pub weekday: u32,
 }
 
-/// Parts that come again each week, and parts that do not.
+/// A parsed schedule of weekly recurring intervals and absolute date intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Times {
-    /// First minute of the week, and the one behind the last; what goes over Sunday night ends before it begins.
+    /// Half-open intervals in minutes of the week. An interval that wraps past Sunday night has an
+    /// end that is lower than its start.
     weekly: Vec<(u32, u32)>,
-    /// First minute, and the one behind the last.
+    /// Half-open intervals of absolute times.
     dates: Vec<(Moment, Moment)>,
 }
 
-/// Date and minute.
+/// A date and the minute of the day.
 type Moment = ((i32, u8, u8), u32);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,8 @@ enum Token {
 }
 
 impl Times {
-    /// Reads `Mon-Fri 08:00-18:00, Sat, Fri 18:00 - Mon 08:00, 2026-12-24 12:00 - 2027-01-02 08:00`. The error names what is wrong.
+    /// Parses a schedule such as `Mon-Fri 08:00-18:00, Sat, Fri 18:00 - Mon 08:00, 2026-12-24
+    /// 12:00 - 2027-01-02 08:00`. The error identifies the invalid part.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > MAX {
             return Err(format!("at most {MAX} bytes"));
@@ -88,7 +89,8 @@ impl Times {
         self.dates.last().is_none_or(|(from, to)| from < to).then_some(())
     }
 
-    /// What ends before it begins ends on the next day.
+    /// Adds an interval on each of `days`. An interval whose end is not after its start ends on the
+    /// next day.
     fn daily(&mut self, days: &[(u32, u32)], from: u32, to: u32) {
         for (first, last) in days {
             let count = (last + 7 - first) % 7;
@@ -99,7 +101,8 @@ impl Times {
         }
     }
 
-    /// Whether it is one of these times: one of those that come again, and one of the dates, if there are any.
+    /// Returns whether `at` is within the schedule. If the schedule has both weekly and date
+    /// intervals, one of each must match.
     pub fn holds(&self, at: LocalTime) -> bool {
         let minute = at.weekday * DAY + at.minute;
         let in_week = |(from, to): &(u32, u32)| match from < to {
@@ -115,7 +118,7 @@ impl Times {
     }
 }
 
-/// Days in a row, or one after the other: `mon-fri`, `mon wed fri`.
+/// Parses day ranges and day lists, such as `mon-fri` and `mon wed fri`.
 fn spans(tokens: &[Token]) -> Option<Vec<(u32, u32)>> {
     let mut spans: Vec<(u32, u32)> = Vec::new();
     let mut tokens = tokens.iter();
@@ -203,13 +206,12 @@ fn date(text: &str) -> Option<(i32, u8, u8)> {
 }
 
 impl TimeRange {
-    /// The change that makes, replaces or removes the times of a name.
+    /// Returns the change that creates, replaces or removes the named time range.
     pub fn set(name: &str, range: Option<&Self>) -> Change {
         let value = range.and_then(|range| serde_json::to_string(range).ok());
         Change::PutDocument { space: Space::Times, key: key(name), value }
     }
 
-    /// Whether times can have this name.
     pub fn is_name(name: &str) -> bool {
         NetworkGroup::is_name(name)
     }
@@ -220,12 +222,11 @@ fn key(name: &str) -> Vec<u8> {
 }
 
 impl Directory {
-    /// The times of a name.
     pub fn time_range(&self, name: &str) -> Option<TimeRange> {
         serde_json::from_str(&self.document(Space::Times, &key(name))?).ok()
     }
 
-    /// All times by name.
+    /// Returns all time ranges, sorted by name.
     pub fn time_ranges(&self) -> Vec<(String, TimeRange)> {
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             Some((String::from_utf8(key).ok()?, serde_json::from_str(&text).ok()?))
@@ -238,7 +239,7 @@ impl Directory {
 mod tests {
     use super::*;
 
-    /// A day of December 2026, whose 1st is a Tuesday.
+    /// Returns a time in December 2026, which starts on a Tuesday.
     fn at(day: u8, hour: u32, minute: u32) -> LocalTime {
         LocalTime { date: (2026, 12, day), minute: hour * 60 + minute, weekday: u32::from(day) % 7 }
     }
@@ -251,14 +252,14 @@ mod tests {
             ("weekdays 8:00\u{2013}18:00, Sat 9-12", at(12, 9, 0), at(13, 9, 0)),
             ("weekend", at(13, 23, 59), at(14, 0, 0)),
             ("22:00-06:00", at(7, 5, 59), at(7, 6, 0)),
-            // the night belongs to the day on which it begins
+            // An overnight interval belongs to the day on which it starts.
             ("Sun 22:00-06:00", at(14, 1, 0), at(13, 1, 0)),
             ("Fri 18:00 - Mon 08:00", at(13, 0, 0), at(14, 8, 0)),
             ("Mon Wed Fri 10:00-11:00", at(9, 10, 30), at(10, 10, 30)),
             ("2026-12-24", at(24, 23, 59), at(25, 0, 0)),
             ("2026-12-24 - 2027-01-01", at(31, 1, 0), at(23, 1, 0)),
             ("2026-12-24 12:00 - 2026-12-26 08:00", at(24, 12, 0), at(24, 11, 59)),
-            // a part that comes again, and a date: both have to hold
+            // A weekly interval and a date must both match.
             ("08:00-18:00, 2026-12-24", at(24, 9, 0), at(23, 9, 0)),
             ("08:00-18:00, 2026-12-24", at(24, 9, 0), at(24, 19, 0)),
         ] {

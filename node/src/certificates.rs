@@ -1,7 +1,9 @@
-//! The certificates that clients see: signed by an own CA at first start, replaceable by files here, or by one for all nodes.
+//! The TLS server certificates that clients see. At first start they are issued by the built-in CA.
+//! Custom files on this node, or a certificate shared by all nodes, take precedence.
 //!
-//! Old programs know only RSA keys, or only ECDSA keys, or no way to encrypt for one of them that is still good. So there is a
-//! certificate of each kind: what is not given is made.
+//! Some old clients support only RSA keys or only ECDSA keys, or have no secure cipher suite for
+//! one of the two. The node therefore has a certificate of each key type, and issues any type that
+//! is not configured.
 
 use std::{
     fs,
@@ -25,20 +27,21 @@ use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
 
 const CA_YEARS: i64 = 10;
-/// Clients refuse server certificates that are valid for longer.
+/// Clients reject server certificates with a longer validity period.
 const LEAF_DAYS: i64 = 397;
-/// Renewed when fewer days are left; before anybody is told that it ends.
+/// A certificate is renewed when fewer days remain, which is before any expiry warning is sent.
 const RENEW_DAYS: i64 = 40;
 
-/// Prepares the certificate of a node that clients reach as `host` (empty before set-up).
+/// Loads or issues the certificates of a node that clients reach as `host`. The host name is empty
+/// before set-up.
 pub(crate) fn prepare(folder: &Path, host: &str) -> Result<ServerTls> {
     let (first, others) = current(folder, host, &[])?;
     let others: Vec<PemPair<'_>> = others.iter().map(Pair::as_pem).collect();
     ServerTls::with(first.as_pem(), &others).context("the node's certificate cannot be used")
 }
 
-/// Takes changed files into use; the present certificates stay if they cannot be used. `more`: further names that own ones should
-/// have.
+/// Reloads the certificate files. If they are unusable, the current certificates remain in use.
+/// `extra_names` are additional names for certificates issued by the built-in CA.
 pub(crate) fn reload(folder: &Path, host: &str, more: &[String], tls: &ServerTls) -> Result<()> {
     let (first, others) = current(folder, host, more)?;
     let others: Vec<PemPair<'_>> = others.iter().map(Pair::as_pem).collect();
@@ -46,13 +49,14 @@ pub(crate) fn reload(folder: &Path, host: &str, more: &[String], tls: &ServerTls
         .context("the new certificate cannot be used; the present one stays")
 }
 
-/// Makes the RSA key that own certificates lack; false if it is there. Takes up to some seconds.
+/// Generates the RSA key for certificates of the built-in CA, which can take several seconds.
+/// Returns false if the key already exists.
 pub(crate) fn make_rsa(folder: &Path) -> Result<bool> {
     let path = folder.join(OWN_RSA.1);
     if fs::read(&path).is_ok_and(|key| key_kind(&key).ok() == Some("RSA")) {
         return Ok(false);
     }
-    // ring makes none
+    // ring cannot generate RSA keys.
     let openssl = Command::new("openssl")
         .args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
         .stdin(Stdio::null())
@@ -70,13 +74,13 @@ pub(crate) fn make_rsa(folder: &Path) -> Result<bool> {
     Ok(true)
 }
 
-/// When the custom files were last changed, for noticing that.
+/// Returns the latest modification time of the custom certificate files, for change detection.
 pub(crate) fn custom_changed(folder: &Path) -> Option<SystemTime> {
     let at = |name: &str| fs::metadata(folder.join(name)).and_then(|m| m.modified()).ok();
     at(CUSTOM.0).max(at(CUSTOM.1))
 }
 
-/// Bytes of a certificate and its key.
+/// A certificate chain and its private key, in PEM format.
 struct Pair {
     chain: Vec<u8>,
     key: Vec<u8>,
@@ -92,8 +96,8 @@ impl Pair {
     }
 }
 
-/// The one for most clients, and those for the others: what was given, and own ones of the kinds that it leaves out. Only without
-/// the first one can nobody be served.
+/// Returns the primary certificate and the alternatives: the configured certificates, plus one from
+/// the built-in CA for each missing key type. Only an unusable primary certificate is an error.
 fn current(folder: &Path, host: &str, more: &[String]) -> Result<(Pair, Vec<Pair>)> {
     let there = |(cert, key): (&str, &str)| folder.join(cert).exists() && folder.join(key).exists();
     let given: &[(&str, &str)] = match () {
@@ -121,7 +125,8 @@ fn current(folder: &Path, host: &str, more: &[String]) -> Result<(Pair, Vec<Pair
     Ok((first, pairs))
 }
 
-/// Adds a pair that can be used. One that cannot is in the way only where there is no other.
+/// Adds a certificate if it is usable. An unusable certificate is an error only if `pairs` is still
+/// empty.
 fn add(pairs: &mut Vec<Pair>, (name, _): (&str, &str), found: Result<Pair>) -> Result<()> {
     let found = found.and_then(|pair| {
         ServerTls::new(&pair.chain, &pair.key)?;
@@ -137,7 +142,7 @@ fn add(pairs: &mut Vec<Pair>, (name, _): (&str, &str), found: Result<Pair>) -> R
     Ok(())
 }
 
-/// Whether our own certificate is there, has the names, and lasts.
+/// Returns whether the certificate at `path` exists, covers all names and is not due for renewal.
 fn usable(path: &Path, host: &str, more: &[String]) -> bool {
     let Ok(found) = fs::read(path).map(|pem| Presented::read(&pem)) else { return false };
     let Ok(found) = found else { return false };
@@ -163,7 +168,7 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, more: &[String]) -> Res
     params.not_before = now - Duration::days(1);
     params.not_after = now + Duration::days(LEAF_DAYS);
     let key = match files {
-        // made once: it takes long
+        // The RSA key is reused because generating one is slow.
         OWN_RSA => KeyPair::from_pem(&fs::read_to_string(folder.join(OWN_RSA.1))?)?,
         _ => KeyPair::generate()?,
     };
@@ -253,7 +258,7 @@ mod tests {
         let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
         let own = read(OWN_RSA.0);
         assert!(Presented::read(&own).unwrap().is_for(host));
-        // another name: a new certificate for the same key
+        // A new host name yields a new certificate for the same key.
         reload(folder.path(), "mx.example.test", &[], &tls).unwrap();
         assert_ne!(read(OWN_RSA.0), own);
 
@@ -288,7 +293,8 @@ mod tests {
         let tls = prepare(folder, host).unwrap();
         assert_eq!(tls.kinds(), ["ECDSA", "RSA"]);
 
-        // a given one, and no own one can be written, as in a folder that is for reading only
+        // A custom certificate is configured and the node cannot write its own, as in a read-only
+        // directory.
         for (from, to) in [(OWN_RSA.0, CUSTOM.0), (OWN_RSA.1, CUSTOM.1)] {
             fs::rename(folder.join(from), folder.join(to)).unwrap();
         }

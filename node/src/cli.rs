@@ -1,6 +1,7 @@
-//! The command line. Everything but `run` and `setup` goes through the admin API of a running node.
+//! The command-line interface. Except for `run` and `setup`, commands use the admin API of a
+//! running node.
 
-/// Prints a line. A reader that has had enough (`| head`) ends the program quietly.
+/// Prints a line to standard output. The process exits silently on a broken pipe, as with `| head`.
 macro_rules! say {
     ($($arguments:tt)*) => {
         if let Err(error) = std::io::Write::write_fmt(
@@ -61,7 +62,7 @@ use posthouse_datadir::{Profile, client::Client, notice::SetupNotice};
 use self::updates::UpdateCommand;
 use crate::logging;
 
-/// A company's own mail and groupware. Source: AGPL-3.0-or-later.
+/// Self-hosted mail and groupware server. Source: AGPL-3.0-or-later.
 #[derive(Debug, Parser)]
 #[command(name = "posthouse", version, about, propagate_version = true)]
 #[command(after_help = "\
@@ -72,10 +73,10 @@ Examples:
   posthouse resolve sales@example.test              where mail for an address goes, and why
   posthouse auth explain anna                       why the last sign-ons of anna failed")]
 pub(crate) struct Arguments {
-    /// Data folder of the node.
+    /// Data directory of the node.
     #[arg(long, global = true, env = "POSTHOUSE_DATA", default_value = "/var/lib/posthouse")]
     data: PathBuf,
-    /// Print the API's JSON instead of a table.
+    /// Print the JSON response of the API instead of a table.
     #[arg(long, global = true)]
     json: bool,
     #[command(subcommand)]
@@ -83,7 +84,7 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Data folder of the node.
+    /// Returns the data directory of the node.
     pub(crate) fn data(&self) -> &Path {
         &self.data
     }
@@ -93,189 +94,192 @@ impl Arguments {
 enum Command {
     /// Run the node until it is stopped.
     Run(RunArguments),
-    /// Set the node up in this terminal, or from an answers file. It must not be running.
+    /// Set up the node interactively or from an answers file. The node must not be running.
     Setup(setup::SetupArguments),
-    /// Make this data folder that of a new node of a cluster, with a code from `posthouse cluster invite`. It
-    /// must not be running.
+    /// Join a cluster as a new node, with a code from `posthouse cluster invite`. The node must not
+    /// be running.
     Join(crate::join::JoinArguments),
-    /// Where the services of this node listen. Also while it does not run.
+    /// Show or change the ports that this node listens on. Also works while the node is stopped.
     Ports(ports::PortsArguments),
-    /// Backups: by a timetable or into one file, and a node of one.
+    /// Create scheduled or single-file backups, and restore from them.
     #[command(subcommand)]
     Backup(backup::BackupCommand),
-    /// Updates of the appliance.
+    /// Update the appliance.
     #[command(subcommand)]
     Update(UpdateCommand),
-    /// The console of the appliance, on the terminal that this is started on.
+    /// Run the appliance console on the current terminal.
     #[command(hide = true)]
     Console,
-    /// What the units of the appliance call.
+    /// Internal commands for the systemd units of the appliance.
     #[command(subcommand, hide = true)]
     Appliance(ApplianceCommand),
-    /// How the node is doing.
+    /// Show the status of the node.
     Status,
-    /// Show that mail, sign-on and address book work, with a user made for it and removed again.
+    /// Test mail delivery, sign-in and the address book with a temporary user.
     Check,
-    /// Domains.
+    /// Manage domains.
     #[command(subcommand)]
     Domain(accounts::DomainCommand),
-    /// Users.
+    /// Manage users.
     #[command(subcommand)]
     User(accounts::UserCommand),
-    /// Mailboxes of users who were removed: opening, giving away, erasing.
+    /// Open, transfer or erase the retained mailboxes of removed users.
     #[command(subcommand)]
     Kept(kept::KeptCommand),
-    /// How long deleted items can be got back, and what is cleaned out by age.
+    /// Manage retention: how long deleted items are recoverable, and when old mail is deleted.
     #[command(subcommand)]
     Keeping(keeping::KeepingCommand),
-    /// Moving out: a mailbox or a domain as mbox or Maildir, with .ics and .vcf.
+    /// Export a mailbox or a domain as mbox or Maildir, with .ics and .vcf files.
     #[command(subcommand)]
     Export(export::ExportCommand),
-    /// Templates for new users.
+    /// Manage templates for new users.
     #[command(subcommand)]
     Template(imports::TemplateCommand),
-    /// Groups.
+    /// Manage groups.
     #[command(subcommand)]
     Group(accounts::GroupCommand),
-    /// Aliases.
+    /// Manage aliases.
     #[command(subcommand)]
     Alias(accounts::AliasCommand),
-    /// People without a mailbox here whom the address book shows.
+    /// Manage external contacts in the address book.
     #[command(subcommand)]
     Contact(contacts::ContactCommand),
-    /// Calendars, lists of tasks, notebooks and address books of users: import, export, publishing.
+    /// Import, export and publish users' calendars, task lists, notebooks and address books.
     #[command(subcommand)]
     Calendar(calendars::CalendarCommand),
-    /// What was deleted in a mailbox: look at it, get it back, see who did it.
+    /// List and recover the deleted items of a mailbox, and see who deleted them.
     #[command(subcommand)]
     Bin(bin::BinCommand),
-    /// Who sees folders of somebody else: mail, calendars, address books.
+    /// Share mail folders, calendars and address books with other users.
     #[command(subcommand)]
     Folder(sharing::FolderCommand),
-    /// Who acts in the name of a user; members of shared mailboxes.
+    /// Manage delegates of users and members of shared mailboxes.
     #[command(subcommand)]
     Deputy(sharing::DeputyCommand),
-    /// Mailboxes such as info@, which their members read and answer.
+    /// Manage shared mailboxes, such as info@, whose members read and answer the mail.
     #[command(subcommand)]
     SharedMailbox(sharing::SharedMailboxCommand),
-    /// Folders of mail, calendars and address books that belong to a domain.
+    /// Manage the public mail folders, calendars and address books of a domain.
     PublicFolder(sharing::PublicArguments),
-    /// Rooms and equipment.
+    /// Manage rooms and equipment.
     #[command(subcommand)]
     Resource(resources::ResourceCommand),
-    /// Where mail for an address goes, and why.
+    /// Show where mail for an address is delivered, and why.
     Resolve {
-        /// The address.
+        /// The address to resolve.
         address: String,
     },
-    /// External directories that accounts are mapped from.
+    /// Manage the external directories that accounts are synchronised from.
     #[command(subcommand)]
     Source(system::SourceCommand),
-    /// Membership in the company's directory: joining, keys, names, leaving.
+    /// Join or leave a directory domain, and manage its keys and service principal names.
     #[command(subcommand)]
     Directory(directory::DirectoryCommand),
-    /// Sign-on: explanations, keytab.
+    /// Diagnose sign-in failures, and manage credentials, access rules and the keytab.
     #[command(subcommand)]
     Auth(system::AuthCommand),
-    /// The certificate that clients see.
+    /// Manage the TLS certificate that clients see.
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
-    /// Messages that wait for another server.
+    /// Manage the outbound mail queue.
     #[command(subcommand)]
     Queue(system::QueueCommand),
-    /// Where a message is: what became of it, and why.
+    /// Track messages: show what happened to them, and why.
     Message(mail::MessageArguments),
-    /// The DNS records that a domain needs, and what there is.
+    /// Compare the DNS records that a domain needs with the published ones.
     Dns {
-        /// The domain; left out: the primary one.
+        /// The domain. Defaults to the primary domain.
         domain: Option<String>,
     },
-    /// Whose mail is always or never wanted.
+    /// Manage the sender allow list and block list.
     #[command(subcommand)]
     Sender(mail::SenderCommand),
-    /// The script (Sieve) that sorts everybody's mail, or that of a domain, before the users' own.
+    /// Manage the global or per-domain Sieve script, which runs before the users' own rules.
     #[command(subcommand)]
     Script(mail::ScriptCommand),
-    /// The mail rules and the out-of-office reply of a user.
+    /// Manage the mail rules and the out-of-office reply of a user.
     #[command(subcommand)]
     Rules(mail::RulesCommand),
-    /// Move here from another server, or from files.
+    /// Migrate from another server or from files.
     #[command(subcommand)]
     Migration(migration::MigrationCommand),
-    /// Mail that waits at another server until it is asked for (ETRN).
+    /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
     Pickup(named::PickupCommand),
-    /// Networks with a name, written @name wherever networks are asked for.
+    /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
     Network(named::NamedCommand),
-    /// Times with a name, for what is done in some hours only.
+    /// Manage named time ranges, which restrict tasks to certain hours.
     #[command(subcommand)]
     Time(named::NamedCommand),
-    /// The server that takes mail for outside, where this one cannot send it there itself.
+    /// Manage the relay host (smart host) for outbound mail.
     #[command(subcommand)]
     Relay(relay::RelayCommand),
-    /// What the webmail looks like, and what users may do there.
+    /// Configure the appearance of the webmail and the features that users may use.
     #[command(subcommand)]
     Appearance(appearance::AppearanceCommand),
-    /// Settings of the whole domain.
+    /// Manage cluster-wide settings.
     #[command(subcommand)]
     Setting(system::SettingCommand),
-    /// Nodes of the cluster: their state, joining, leaving, replacing.
+    /// Show the cluster status, and add, remove or replace nodes.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
-    /// Stores of the cluster, and moves of mailboxes between them.
+    /// Manage the stores of the cluster, and move mailboxes between them.
     #[command(subcommand)]
     Store(stores::StoreCommand),
-    /// The archive: rules, holds, search, export, and whether it is unchanged.
+    /// Manage the archive: rules, holds, search, export and integrity checks.
     #[command(subcommand)]
     Archive(archive::ArchiveCommand),
-    /// Who changed what.
+    /// Show the audit log.
     Audit {
-        /// Only lines in which this stands, or that are by this address.
+        /// Show only entries that contain this text or were made by this address.
         #[arg(default_value = "")]
         search: String,
-        /// At most so many lines.
+        /// Maximum number of entries.
         #[arg(long, default_value_t = 50)]
         limit: usize,
     },
-    /// Fill the domain for trials.
+    /// Create demo data for evaluation.
     #[command(subcommand)]
     Demo(system::DemoCommand),
     /// Print the API's OpenAPI document.
     Openapi,
-    /// Print what lets a shell complete the commands.
+    /// Print a shell completion script.
     Completions(manual::CompletionsArguments),
-    /// Write manual pages of all commands into a folder.
+    /// Write man pages for all commands to a directory.
     Manual(manual::ManualArguments),
 }
 
-/// How to run the node.
+/// Options for running the node.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RunArguments {
-    /// Ports where `node.toml` does not say: well-known ones, unprivileged ones on 127.0.0.1, or free ones.
+    /// Port profile for services that `node.toml` does not configure: well-known ports,
+    /// unprivileged ports on 127.0.0.1, or any free ports.
     #[arg(long, value_enum)]
     pub(crate) listen: Option<Profile>,
-    /// Set a new node up from this answers file (TOML). Without it: from the systemd credential `answers`, if there is one.
+    /// Set up a new node from this answers file (TOML). Defaults to the systemd credential
+    /// `answers`, if it exists.
     #[arg(long)]
     pub(crate) answers: Option<PathBuf>,
-    /// Highest level of commands to take part in, besides what `node.toml` says; for a release on trial.
+    /// Highest cluster feature level to support, in addition to the limit in `node.toml`. Used
+    /// while a release is on trial.
     #[arg(long, env = "POSTHOUSE_MAX_LEVEL", hide = true)]
     pub(crate) max_level: Option<u32>,
-    /// How log lines look.
+    /// Log format.
     #[arg(long, value_enum, default_value_t)]
     pub(crate) log_format: logging::Format,
-    /// What is logged, such as `info,mail=debug`.
+    /// Log filter, such as `info,mail=debug`.
     #[arg(long, env = "POSTHOUSE_LOG")]
     pub(crate) log_filter: Option<String>,
 }
 
-/// What commands that talk to a node need.
+/// The API client and the output format for commands that talk to a running node.
 pub(crate) struct Session {
     client: Client,
     json: bool,
 }
 
-/// Runs a command.
+/// Runs the command given on the command line.
 pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
     let Arguments { data, json, command } = arguments;
     match command {

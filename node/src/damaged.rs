@@ -1,5 +1,7 @@
-//! Databases that the disk did not keep. Where other nodes have a replica, the broken files are set aside and the replica is filled anew
-//! from theirs; the log of this node stays, so that it takes nothing back that it promised. Who is alone is told what to do.
+//! Handles corrupt or lost databases. If other nodes have a replica, the corrupt files are
+//! quarantined and the replica is reseeded from those nodes. The local Raft log is kept, so the
+//! node never retracts a vote or an acknowledged entry. If there is no other replica, the error
+//! tells the administrator what to do.
 
 use anyhow::Result;
 use posthouse_cluster::{GroupId, MachineError, Node, NodeId, OpenError};
@@ -8,11 +10,11 @@ use posthouse_directory::StoreInfo;
 
 use crate::given_up;
 
-/// What is wrong with the state of a group, as far as others can help.
+/// A loss of a group's local state that another replica can repair.
 enum Loss {
-    /// The file is damaged.
+    /// The database file is corrupt.
     Damaged(String),
-    /// It is gone, or too old for the log.
+    /// The database is missing or too old for the Raft log.
     Behind(String),
 }
 
@@ -24,12 +26,13 @@ fn loss(error: &anyhow::Error) -> Option<Loss> {
     }
 }
 
-/// The other nodes that have a replica of a store.
+/// Returns the other nodes that have a replica of a store.
 pub(crate) fn others(info: &StoreInfo, me: u64) -> Vec<NodeId> {
     info.replicas.iter().copied().filter(|node| *node != me).map(NodeId).collect()
 }
 
-/// Sets a store aside that did not open, if it can be filled anew from others; says why it is. Otherwise the error, with what to do.
+/// Prepares a store that failed to open for reseeding, and returns the reason. If the store cannot
+/// be reseeded from other nodes, returns the error with advice for the administrator.
 pub(crate) async fn set_aside(
     node: &Node,
     layout: &Layout,
@@ -52,7 +55,7 @@ pub(crate) async fn set_aside(
     Ok(text)
 }
 
-/// What to do where nobody else has a replica.
+/// Returns the advice for a lost database that has no other replica.
 fn alone(store: u64) -> String {
     format!(
         "the disk did not keep the database of store {store}, and no other node has a replica: check the disk, then restore a backup into an \
@@ -60,7 +63,8 @@ fn alone(store: u64) -> String {
     )
 }
 
-/// What is said while a damaged database is still needed, since too few other replicas are there.
+/// Returns the message for a corrupt database that must stay in use because too few other replicas
+/// are available.
 pub(crate) fn needed(store: u64) -> String {
     format!(
         "the database of store {store} is damaged, and too few other nodes have a replica to go on without it: start those that are off, or add \
@@ -68,7 +72,7 @@ pub(crate) fn needed(store: u64) -> String {
     )
 }
 
-/// As [`set_aside`], for the directory. Afterwards it can be opened from `others`.
+/// Does the same as [`quarantine_store`] for the directory, which can then be opened from `others`.
 pub(crate) async fn set_directory_aside(
     node: &Node,
     layout: &Layout,

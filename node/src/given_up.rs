@@ -1,6 +1,7 @@
-//! Replicas of stores that this node gives up. The folder gets another name before the log forgets the group: after a crash at any
-//! moment either all is as it was, or the name says what is left to do. And replicas that begin anew: there a file in the folder says
-//! so.
+//! Removes or resets a local replica safely. For a removal, the directory is renamed before the
+//! group is dropped from the Raft log, so after a crash either nothing has changed or the new name
+//! shows that the removal must be finished. A pending reset is recorded by a marker file in the
+//! directory.
 
 use std::{
     fs, io,
@@ -15,7 +16,7 @@ use posthouse_directory::{StoreId, StoreInfo};
 
 use crate::start::open_store;
 
-/// Gives up this node's replica of a store and the room that it takes.
+/// Removes this node's replica of a store and frees its disk space.
 pub(crate) async fn give_up(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     node.stop_group(GroupId(store)).await?;
     finish(node, layout, store).await?;
@@ -28,8 +29,8 @@ pub(crate) async fn give_up(node: &Node, layout: &Layout, store: u64) -> Result<
     forget(node, layout, store).await
 }
 
-/// Stops a store that the directory has never heard of, or not any more, and keeps its files: after a recovery with an older directory they
-/// may be the last copy of somebody's mail.
+/// Stops a store that the directory does not list, but keeps its files. After a recovery with an
+/// older directory, they may be the last copy of a user's mail.
 pub(crate) async fn set_aside(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     complete(node, layout, store).await?;
     node.stop_group(GroupId(store)).await?;
@@ -42,16 +43,17 @@ pub(crate) async fn set_aside(node: &Node, layout: &Layout, store: u64) -> Resul
     Ok(node.forget_group(GroupId(store)).await?)
 }
 
-/// Brings into the files of a store, durably, what only the log has, which is about to forget it.
+/// Durably writes the changes that exist only in the Raft log to the store's files, before the
+/// group is dropped from the log.
 async fn complete(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     let id = GroupId(store);
-    // after a start nobody has opened it
+    // After a restart, the store has not been opened yet.
     if node.group(id).is_none() && node.logged().contains(&id) {
         let info = StoreInfo { id: StoreId(store), ..StoreInfo::default() };
         if let Err(error) = open_store(node, layout, &info, &[]).await {
             use OpenError::{Behind, Damaged, Machine};
             match error.downcast_ref() {
-                // it will not be better at the next try
+                // These errors are permanent, so a retry would not help.
                 Some(
                     Damaged(_)
                     | Behind(_)
@@ -69,7 +71,7 @@ async fn complete(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     }
 }
 
-/// Brings to its end what [`give_up`] had begun before a crash. Nothing happens if nothing is left of it.
+/// Finishes a [`remove_replica`] that a crash interrupted. Does nothing if no removal is pending.
 pub(crate) async fn finish(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     let folder = layout.given_up(store);
     match on_disk(node, move || folder.try_exists()).await? {
@@ -78,22 +80,25 @@ pub(crate) async fn finish(node: &Node, layout: &Layout, store: u64) -> Result<(
     }
 }
 
-/// Name of the file that says that the state in its folder is void.
+/// The marker file that declares the state in its directory invalid.
 const VOID: &str = "begin-anew";
-/// Where that state is kept for a while: until the new copy is there, it may be the only one.
+/// The subdirectory that keeps the invalid state for a while, because it may be the only copy until
+/// the new one has arrived.
 const BEFORE: &str = "before";
-/// Name of the file that says that the database in its folder is damaged, and where that is kept for a while.
+/// The marker file that declares the database in its directory corrupt. The database is then kept
+/// in `CORRUPT_DIR` for a while.
 const DAMAGED: &str = "is-damaged";
 const BROKEN: &str = "damaged";
 const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Says that the state of a group in `folder` has to go before the group starts here again. Bodies stay: others may need them.
+/// Marks the state of the group in `folder` to be discarded before the group next starts on this
+/// node. Message bodies are kept, because other replicas may need them.
 pub(crate) async fn mark_void(node: &Node, folder: PathBuf) -> Result<()> {
     mark(node, folder, VOID).await
 }
 
-/// Says that the database of a group in `folder` has to be replaced before the group starts here again. Its part of the log stays,
-/// and so does what this node promised by it.
+/// Marks the database of the group in `folder` to be replaced before the group next starts on this
+/// node. The group's Raft log is kept, including this node's votes and acknowledged entries.
 pub(crate) async fn mark_damaged(node: &Node, folder: PathBuf) -> Result<()> {
     mark(node, folder, DAMAGED).await
 }
@@ -106,13 +111,13 @@ async fn mark(node: &Node, folder: PathBuf, name: &'static str) -> Result<()> {
     on_disk(node, mark).await
 }
 
-/// Whether [`mark_void`] said that.
+/// Returns whether [`mark_for_reset`] has marked the state in `folder`.
 pub(crate) fn is_void(folder: &Path) -> bool {
     folder.join(VOID).exists()
 }
 
-/// Sets the state aside that [`mark_void`] or [`mark_damaged`] named; the group takes a new copy then. Nothing happens if none was
-/// named.
+/// Quarantines state that [`mark_for_reset`] or [`mark_corrupt`] has marked, so that the group
+/// fetches a new copy. Also deletes quarantined state that is older than `QUARANTINE_RETENTION`.
 pub(crate) async fn begin_anew(node: &Node, group: GroupId, folder: PathBuf) -> Result<()> {
     let look = folder.clone();
     let marks = move || {
@@ -140,7 +145,7 @@ pub(crate) async fn begin_anew(node: &Node, group: GroupId, folder: PathBuf) -> 
     Ok(())
 }
 
-/// Moves the files in `folder` to a folder below it, then removes the mark that said so.
+/// Moves the files in `folder` to a subdirectory, and then removes the marker file.
 fn put_aside(folder: &Path, mark: &str, below: &str) -> io::Result<()> {
     let aside = folder.join(below);
     fs::create_dir_all(&aside)?;
@@ -149,7 +154,7 @@ fn put_aside(folder: &Path, mark: &str, below: &str) -> io::Result<()> {
         let kept = aside.join(entry.file_name());
         if entry.file_type()?.is_file() && entry.file_name() != mark {
             match kept.exists() && below == BEFORE {
-                // the older one was whole
+                // The earlier copy is kept because it was complete.
                 true => fs::remove_file(entry.path())?,
                 false => fs::rename(entry.path(), kept)?,
             }
@@ -166,7 +171,8 @@ async fn forget(node: &Node, layout: &Layout, store: u64) -> Result<()> {
     let (data, folder) = (layout.data.clone(), layout.given_up(store));
     on_disk(node, move || {
         present(fs::remove_dir_all(folder))?;
-        // it must not come back and take a later replica of the store along
+        // The directory must not reappear after a crash, because that would remove a later replica
+        // of the store.
         sync(&data)
     })
     .await
@@ -187,12 +193,12 @@ fn present(outcome: io::Result<()>) -> io::Result<()> {
     })
 }
 
-/// The files of a folder, not those of folders in it.
+/// Syncs the files in a directory, but not those in its subdirectories.
 fn sync_files(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_type()?.is_file() {
-            // a file of a database may go when that is closed
+            // A database may delete one of its files when it is closed.
             present(fs::File::open(entry.path()).and_then(|file| file.sync_all()))?;
         }
     }
@@ -210,7 +216,7 @@ mod tests {
 
     use super::*;
 
-    /// What was done of giving up when the process died.
+    /// The last step of the removal that was completed before the crash.
     #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
     enum Done {
         Nothing,
@@ -237,7 +243,8 @@ mod tests {
             let mailbox = MailboxId(uuid::Uuid::from_u128(5));
             let quota = Quota::default();
             store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
-            // purged, so that a log that remembers would not go with an empty folder
+            // The checkpoint purges the log, so a log that still knows the group is inconsistent
+            // with an empty directory.
             store.group().checkpoint().await.unwrap();
             drop(store);
             let (from, to) = (layout.store(id.0), layout.given_up(id.0));
@@ -293,7 +300,7 @@ mod tests {
         node.shutdown().await.unwrap();
     }
 
-    /// Files and folders, as they are now.
+    /// Copies a directory recursively in its current state.
     fn copy(from: &Path, to: &Path) {
         fs::create_dir_all(to).unwrap();
         for entry in fs::read_dir(from).unwrap() {
@@ -315,7 +322,7 @@ mod tests {
         let first = node(&before).await;
         let store = open_store(&first, &before, &info, &[]).await.unwrap();
         store.group().checkpoint().await.unwrap();
-        // what is not in a checkpoint is lost with the power
+        // A power failure loses all database changes since the last checkpoint.
         copy(&before.store(id.0), &after.store(id.0));
         let mailbox = MailboxId(uuid::Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0));
         let quota = Quota::default();

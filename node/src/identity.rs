@@ -1,5 +1,6 @@
-//! What this node proves itself with to other nodes: its key, its certificate, the authorities that it
-//! trusts, and the peers that it knew when it joined. Files in the `links` folder, each whole or not there.
+//! The identity with which this node authenticates to other nodes: its key, its certificate, the
+//! CAs that it trusts and the peers that it knew when it joined. The files are in the `links`
+//! directory and are written atomically.
 
 use std::{fs, path::Path};
 
@@ -15,32 +16,31 @@ use zeroize::Zeroizing;
 
 const KEY: &str = "node.key";
 const TRUST: &str = "trust.json";
-/// The authority of a new cluster, until the directory has it (sealed).
+/// The file that holds the CA of a new cluster until the CA is stored, encrypted, in the directory.
 const AUTHORITY: &str = "authority.new";
 
-/// Certificates; everything in here may be seen by anybody.
+/// The certificates and peers of a node. This contains no secrets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Trust {
     /// This node's certificate (DER).
     pub(crate) certificate: Vec<u8>,
-    /// Authorities that are trusted (DER): two while one replaces the other.
+    /// The trusted CA certificates (DER). There are two during a CA rotation.
     pub(crate) authorities: Vec<Vec<u8>>,
-    /// Peers as they were when this node joined: the directory's answer counts as soon as it is here.
+    /// The peers at the time this node joined. The directory takes precedence as soon as it is
+    /// available.
     pub(crate) peers: Vec<Peer>,
-    /// Whether this node joined a cluster: it does not begin one of its own.
+    /// Whether this node joined an existing cluster and therefore must not bootstrap a new one.
     pub(crate) joined: bool,
 }
 
-/// Key and certificates of this node.
+/// The key and certificates of this node.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
-    /// The private key.
     pub(crate) key: NodeKey,
-    /// The rest.
     pub(crate) trust: Trust,
 }
 
-/// The key in `folder`; a new one if there is none.
+/// Loads the node key from `folder`, or generates one if there is none.
 pub(crate) fn key(folder: &Path) -> Result<NodeKey> {
     let path = folder.join(KEY);
     match fs::read(&path) {
@@ -56,7 +56,8 @@ pub(crate) fn key(folder: &Path) -> Result<NodeKey> {
 }
 
 impl Identity {
-    /// Reads the identity of node `id`; the first node of a cluster makes one, and the authority with it.
+    /// Loads the identity of node `id`. The first node of a cluster creates its identity and the
+    /// cluster CA.
     pub(crate) fn open(folder: &Path, id: u64, host: &str, env: &Environment) -> Result<Self> {
         let key = key(folder)?;
         if let Some(trust) = Trust::load(folder)? {
@@ -80,7 +81,7 @@ impl Identity {
 }
 
 impl Trust {
-    /// What is in `folder`.
+    /// Loads the trust store from `folder`, if it exists.
     pub(crate) fn load(folder: &Path) -> Result<Option<Self>> {
         let path = folder.join(TRUST);
         match fs::read(&path) {
@@ -92,7 +93,7 @@ impl Trust {
         }
     }
 
-    /// Replaces what is in `folder`.
+    /// Replaces the trust store in `folder`.
     pub(crate) fn save(&self, folder: &Path) -> Result<()> {
         if self.certificate.is_empty() || self.authorities.is_empty() {
             bail!("a node without a certificate cannot be saved");
@@ -101,7 +102,7 @@ impl Trust {
     }
 }
 
-/// The authority that this node made and the directory does not have yet.
+/// Loads the CA that this node created and has not yet stored in the directory.
 pub(crate) fn pending_authority(folder: &Path) -> Result<Option<Authority>> {
     let path = folder.join(AUTHORITY);
     match fs::read(&path) {
@@ -113,7 +114,7 @@ pub(crate) fn pending_authority(folder: &Path) -> Result<Option<Authority>> {
     }
 }
 
-/// The directory has the authority now.
+/// Deletes the local copy of the CA after it has been stored in the directory.
 pub(crate) fn forget_pending_authority(folder: &Path) -> Result<()> {
     let path = folder.join(AUTHORITY);
     match fs::remove_file(&path) {
@@ -124,7 +125,7 @@ pub(crate) fn forget_pending_authority(folder: &Path) -> Result<()> {
     }
 }
 
-/// Forgets an attempt to join that did not come to its end, for a node that begins a domain of its own.
+/// Discards the state of an incomplete join, so that the node can bootstrap its own cluster.
 pub(crate) fn forget_join(folder: &Path) -> Result<()> {
     match Trust::load(folder)? {
         Some(trust) if trust.joined => {

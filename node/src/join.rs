@@ -1,6 +1,6 @@
-//! `posthouse join CODE`, and the same from an answers file or the wizard: this folder becomes a node of a
-//! cluster. What a member answers is written so that a crash leaves a node that has joined, or one that can
-//! knock again with the same code and gets the same answer.
+//! Joins this data directory to a cluster, for `posthouse join CODE`, the answers file and the
+//! set-up wizard. The admission is stored so that, after a crash, the node has either joined or can
+//! repeat the join request with the same code and receive the same response.
 
 use std::{net::SocketAddr, path::Path, time::Duration};
 
@@ -17,10 +17,10 @@ use posthouse_provisioning::{JoinOutcome, Joiner};
 use crate::identity::{self, Trust};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// How often a node knocks that waits to be let in.
+/// The interval at which a node that awaits approval repeats its join request.
 const AGAIN: Duration = Duration::from_secs(2);
 
-/// How to join.
+/// Options for joining a cluster.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -30,47 +30,46 @@ Examples:
 pub(crate) struct JoinArguments {
     /// The code that `posthouse cluster invite` printed.
     code: String,
-    /// Host name of this node; the machine's name if left out.
+    /// Host name of this node. Defaults to the system host name.
     #[arg(long)]
     host: Option<String>,
-    /// Site that it stands in; the inviting node's if left out.
+    /// Site of this node. Defaults to the site of the inviting node.
     #[arg(long)]
     site: Option<String>,
-    /// Address (`host:port`) under which other nodes reach it; can be given several times.
+    /// Address (`host:port`) at which other nodes reach this node. Can be repeated.
     #[arg(long = "address")]
     addresses: Vec<String>,
     /// Ports that the node will use; see `posthouse run --help`.
     #[arg(long, value_enum)]
     listen: Option<Profile>,
-    /// This is a member that was away while the cluster's authority was replaced: get a new certificate, keep
-    /// everything else.
+    /// Rejoin as an existing member that was offline during a CA rotation. The node gets a new
+    /// certificate and keeps all its data.
     #[arg(long, conflicts_with_all = ["host", "site", "addresses", "listen"])]
     again: bool,
 }
 
-/// What to join with.
+/// The parameters of a join.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
-    /// The code.
+    /// The invite code.
     pub(crate) code: String,
-    /// Host name.
     pub(crate) host: String,
-    /// Site; empty: that of the node that answers.
+    /// The site, or empty for the site of the node that handles the request.
     pub(crate) site: String,
-    /// Addresses under which other nodes reach it; empty: found out.
+    /// The addresses at which other nodes reach this node, or empty to detect them.
     pub(crate) addresses: Vec<String>,
 }
 
-/// What came of it.
+/// The result of a successful join.
 #[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct Joined {
-    /// Name of the cluster.
+    /// The name of the cluster.
     pub(crate) cluster: String,
-    /// Number of this node.
+    /// The id assigned to this node.
     pub(crate) node: u64,
 }
 
-/// `posthouse join`.
+/// Runs `posthouse join`.
 pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -> Result<()> {
     crate::owner::act_as_owner(data)?;
     let layout = Layout::create(data)?;
@@ -87,12 +86,12 @@ pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -
     tell(&joined, &layout, json)
 }
 
-/// Joins for the wizard and the answers file.
+/// Joins a cluster on behalf of the set-up wizard or the answers file.
 #[derive(Clone)]
 pub(crate) struct FolderJoiner {
-    /// The folder that becomes a node.
+    /// The data directory of the new node.
     pub(crate) layout: Layout,
-    /// Its `node.toml` so far.
+    /// The current contents of `node.toml`.
     pub(crate) config: NodeConfig,
 }
 
@@ -113,7 +112,7 @@ impl Joiner for FolderJoiner {
     }
 }
 
-/// Gets a member that is not running back in.
+/// Obtains a new certificate for an existing member, which must not be running.
 async fn again(layout: &Layout, config: &NodeConfig, code: &str, json: bool) -> Result<()> {
     if config.host.is_empty() {
         bail!("{} is not that of a member: join without --again", layout.data.display());
@@ -139,13 +138,12 @@ fn tell(joined: &Joined, layout: &Layout, json: bool) -> Result<()> {
     Ok(())
 }
 
-/// The machine's own name.
 pub(crate) fn machine_name() -> Option<String> {
     nix::unistd::gethostname().ok()?.into_string().ok().filter(|name| !name.is_empty())
 }
 
-/// Whether the same code may be taken later: nobody was reached, or not yet with the right time, or there is no majority, or an
-/// administrator has not yet let it in.
+/// Returns whether the same code may succeed later: no member was reachable, the clock is still
+/// wrong, the cluster has no quorum, or an administrator has not yet approved the node.
 pub(crate) fn is_passing(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
@@ -157,13 +155,14 @@ pub(crate) fn is_passing(error: &anyhow::Error) -> bool {
     )
 }
 
-/// Joins, and knocks again meanwhile until an administrator lets the node in or the code expires.
+/// Joins the cluster, and repeats the request until an administrator approves the node or the code
+/// expires.
 async fn join_patiently(layout: &Layout, config: &NodeConfig, wish: Wish) -> Result<Joined> {
     let clock = Environment::real().clock;
     let mut told = false;
     loop {
         let error = match join(layout, config, wish.clone()).await {
-            // once it waits, members may be out of reach for a while
+            // Once the node is waiting for approval, members may be temporarily unreachable.
             Err(error) if is_unconfirmed(&error) || told && is_passing(&error) => error,
             outcome => return outcome,
         };
@@ -179,7 +178,7 @@ fn is_unconfirmed(error: &anyhow::Error) -> bool {
     matches!(refusal, Some(JoinError::Refused(JoinRefusal::Unconfirmed(_))))
 }
 
-/// Makes the folder that of a new node of the cluster that made the code.
+/// Initialises the data directory as a new node of the cluster that issued the code.
 pub(crate) async fn join(layout: &Layout, config: &NodeConfig, wish: Wish) -> Result<Joined> {
     if !config.host.is_empty() {
         bail!(
@@ -201,7 +200,8 @@ pub(crate) async fn join(layout: &Layout, config: &NodeConfig, wish: Wish) -> Re
     Ok(Joined { cluster: admission.cluster, node: admission.node.0 })
 }
 
-/// The other nodes are told a port before this one runs: one that is free now is kept where none was chosen.
+/// Replaces a dynamic cluster port with one that is currently free, because the other nodes learn
+/// the port before this node runs.
 fn with_fixed_port(mut config: NodeConfig) -> Result<NodeConfig> {
     let open = |(port, address): &(Port, SocketAddr)| *port == Port::Nodes && address.port() == 0;
     if let Some((_, address)) = config.addresses().into_iter().find(open) {
@@ -211,7 +211,7 @@ fn with_fixed_port(mut config: NodeConfig) -> Result<NodeConfig> {
     Ok(config)
 }
 
-/// Knocks.
+/// Sends the join request.
 async fn ask(
     config: &NodeConfig,
     code: &str,
@@ -231,7 +231,7 @@ async fn ask(
     Ok(knock(&Environment::real(), &code, request, &key).await?)
 }
 
-/// Writes what the cluster answered; `node.toml` last, since with it the node counts as set up.
+/// Stores the admission. `node.toml` is written last, because it marks the node as set up.
 fn settle(layout: &Layout, config: NodeConfig, admission: &Admission) -> Result<()> {
     posthouse_auth::seed_vault(&layout.auth(), &admission.vault_key)
         .map_err(|error| anyhow::anyhow!("the cluster's secrets cannot be kept: {error}"))?;
@@ -245,7 +245,8 @@ fn settle(layout: &Layout, config: NodeConfig, admission: &Admission) -> Result<
     NodeConfig { id: admission.node.0, ..config }.save(&layout.data)
 }
 
-/// Addresses under which other nodes are told to reach this one. `bound`: where it really listens.
+/// Returns the addresses that this node advertises to other nodes. `bound` is the address that it
+/// actually listens on.
 pub(crate) fn advertised(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<String> {
     if !config.advertise.is_empty() {
         return config.advertise.clone();
@@ -253,10 +254,10 @@ pub(crate) fn advertised(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<
     let configured =
         config.addresses().into_iter().find(|(port, _)| *port == Port::Nodes).map(|(_, at)| at);
     let Some(configured) = configured else { return Vec::new() };
-    // where it listens while a fixed port is taken is of no use to others
+    // The fallback address that is used while a fixed port is busy is of no use to other nodes.
     let at = bound.filter(|_| configured.port() == 0).unwrap_or(configured);
     if !at.ip().is_unspecified() {
-        // a port that is not chosen yet cannot be told; the node reports it when it runs
+        // A dynamic port is not known yet. The node reports it when it runs.
         return if at.port() == 0 { Vec::new() } else { vec![at.to_string()] };
     }
     let mut all = own_addresses(at.port());
@@ -264,7 +265,7 @@ pub(crate) fn advertised(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<
     all
 }
 
-/// Addresses of the machine's interfaces.
+/// Returns the addresses of the network interfaces, except loopback and link-local addresses.
 fn own_addresses(port: u16) -> Vec<String> {
     let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
     let address = |interface: nix::ifaddrs::InterfaceAddress| {
@@ -288,7 +289,7 @@ mod tests {
         let mut config = NodeConfig { host: "b.example.test".into(), ..NodeConfig::default() };
         let at = |text: &str| Some(text.parse().unwrap());
         assert!(advertised(&config, at("[::]:4041")).contains(&"b.example.test:4041".to_owned()));
-        // it listens there only until its own port is free
+        // The node listens on this fallback address only until its configured port is free.
         let told = advertised(&config, at("127.0.0.1:7000"));
         assert!(told.contains(&"b.example.test:4041".to_owned()), "{told:?}");
         config.profile = Profile::Free;

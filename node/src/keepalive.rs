@@ -1,17 +1,19 @@
-//! Connections on which nobody says anything are asked whether they are still there.
+//! TCP keepalive for idle connections.
 
 use std::os::fd::AsFd;
 
 use nix::sys::socket::{setsockopt, sockopt};
 
-/// Silence in seconds after which the other side is asked: below the 5 minutes after which cheap routers forget a connection.
+/// The idle time before the first probe. It is below the 5 minutes after which cheap routers drop
+/// idle connections.
 const SILENCE: u32 = 240;
-/// Seconds between questions without an answer.
+/// The interval between unanswered probes.
 const AGAIN: u32 = 30;
-/// Questions without an answer after which the connection is gone.
+/// The number of unanswered probes after which the connection is dropped.
 const QUESTIONS: u32 = 5;
 
-/// For a listening socket: every connection that it takes has it from there. So it holds for all services, and stands here only.
+/// Enables TCP keepalive on a listening socket. Accepted connections inherit the options, so this
+/// one function covers all services.
 pub(crate) fn keep_alive(listener: &impl AsFd) -> nix::Result<()> {
     setsockopt(listener, sockopt::TcpKeepIdle, &SILENCE)?;
     setsockopt(listener, sockopt::TcpKeepInterval, &AGAIN)?;

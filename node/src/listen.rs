@@ -1,5 +1,5 @@
-//! Listening: what is free is taken at the start, and the rest as soon as it is free. One taken port keeps nothing else from
-//! serving.
+//! Binds listeners. Free ports are bound at startup and busy ports as soon as they become free, so
+//! one busy port does not block the other services.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -12,10 +12,11 @@ use tokio::net::TcpListener;
 
 use crate::keepalive::keep_alive;
 
-/// How often a port is tried again.
+/// The interval between attempts to bind a busy port.
 const AGAIN: Duration = Duration::from_secs(2);
 
-/// Listens there. All that others connect to begins here, so that no silent connection is forgotten on the way.
+/// Binds a listener with TCP keepalive enabled. All externally reachable listeners are created
+/// here, so that routers do not drop idle connections.
 pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     if let Err(error) = keep_alive(&listener) {
@@ -24,13 +25,13 @@ pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     Ok(listener)
 }
 
-/// The ports that this node should listen on and does not, with the reasons.
+/// The configured ports that this node could not bind, with the reasons.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Silent(Arc<Mutex<BTreeMap<(Port, SocketAddr), PortProblem>>>);
 
 impl Silent {
-    /// Listens there. Nothing: it cannot yet, which is in the log and noted here; [`Self::patiently`] goes on. An error: it never
-    /// will.
+    /// Tries to bind an address. After a transient failure, logs and records the problem and
+    /// returns `None`; [`Self::bind_with_retry`] can then retry. A permanent failure is an error.
     pub(crate) async fn listen(
         &self,
         port: Port,
@@ -50,7 +51,7 @@ impl Silent {
         Ok(None)
     }
 
-    /// Listens there as soon as that can be done.
+    /// Retries binding an address until it succeeds.
     pub(crate) async fn patiently(self, port: Port, address: SocketAddr) -> (Port, TcpListener) {
         loop {
             tokio::time::sleep(AGAIN).await;
@@ -60,7 +61,7 @@ impl Silent {
                     tracing::info!(target: "operation", "{} listens on {address} now", port.name());
                     return (port, listener);
                 }
-                // somebody else may have it meanwhile
+                // A different process may hold the port by now, so the recorded problem is updated.
                 Err(error) => {
                     self.0.lock().insert((port, address), PortProblem::of(address, &error));
                 }
@@ -68,12 +69,12 @@ impl Silent {
         }
     }
 
-    /// What is to be waited for.
+    /// Returns the addresses that are still unbound.
     pub(crate) fn addresses(&self) -> Vec<(Port, SocketAddr)> {
         self.0.lock().keys().copied().collect()
     }
 
-    /// All of them, for people.
+    /// Describes each unbound port for the administrator.
     pub(crate) fn told(&self) -> Vec<SilentPort> {
         let silent = self.0.lock();
         let told = silent.iter().map(|((port, address), problem)| SilentPort {

@@ -1,38 +1,40 @@
-//! Log lines in categories, as text or JSON, on standard error.
+//! Writes categorised log lines to standard error, as text or JSON.
 
 mod recent;
 
 pub(crate) use recent::{RECENT, send};
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
-/// How log lines look.
+/// The log format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Categories are tracing targets; libraries speak only when something is wrong. The consensus library takes every
-/// heartbeat to a stopped node for something wrong: what matters of that is in our own lines.
+/// The default log filter. Categories are tracing targets, and libraries log only warnings and
+/// errors. openraft is disabled because it reports every failed heartbeat to a stopped node;
+/// Posthouse logs the relevant events itself.
 const DEFAULT: &str = "warn,config=info,mail=info,security=info,warning=info,operation=info,error=info,spam=info,openraft=off";
 
-/// Libraries whose lines hold whole protocol messages, passwords among them: silent, whatever the filter says.
-/// What goes wrong in them comes back as an error and is logged by who called them.
+/// The libraries that log complete protocol messages, including passwords. They are disabled
+/// regardless of the filter. Their failures are returned as errors, which the callers log.
 const SILENCED: &str = "ldap3_proto=off,ldap3=off";
 
-/// The filter that a node logs by: the given one, but nothing from the [`SILENCED`] libraries.
+/// Builds the log filter from the given directives, with [`SILENCED_TARGETS`] always disabled.
 fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
     let names_silenced = |part: &&str| part.trim_start().starts_with("ldap3");
-    // A directive for a module inside of a silenced library would be more exact than ours.
+    // A directive for a module of a silenced library would be more specific and would take
+    // precedence.
     let kept: Vec<_> = wanted.split(',').filter(|part| !names_silenced(part)).collect();
     EnvFilter::try_new(kept.join(",") + "," + SILENCED)
         .map_err(|e| anyhow::anyhow!("--log-filter cannot be used: {e}"))
 }
 
-/// Starts logging. `filter` is a tracing filter such as `info,mail=debug`.
+/// Initialises logging. `filter` is a tracing filter such as `info,mail=debug`.
 pub(crate) fn start(format: Format, filter: Option<&str>) -> anyhow::Result<()> {
     let filter = self::filter(filter.unwrap_or(DEFAULT))?;
     let registry = tracing_subscriber::registry().with(filter).with(recent::Remember);

@@ -1,4 +1,4 @@
-//! `posthouse`: one node, and its command line.
+//! The `posthouse` binary: the server and its command-line interface.
 #![forbid(unsafe_code)]
 
 mod certificates;

@@ -1,12 +1,13 @@
-//! Commands that write into the data folder of a stopped node do it as its owner: the service could not open what root left
-//! behind there.
+//! Commands that write to the data directory of a stopped node run as its owner, because the
+//! service could not open files that root created.
 
 use std::{os::unix::fs::MetadataExt, path::Path};
 
 use anyhow::{Context, Result};
 use nix::unistd::{Gid, Uid, setgid, setgroups, setuid};
 
-/// Goes on as the owner of the folder, for good. Nothing happens unless this is root and the folder is somebody else's.
+/// Permanently switches to the user and group that own the data directory. Does nothing unless the
+/// process runs as root and another user owns the directory.
 pub(crate) fn act_as_owner(data: &Path) -> Result<()> {
     let Ok(folder) = std::fs::metadata(data) else { return Ok(()) };
     if !Uid::effective().is_root() || folder.uid() == 0 {

@@ -1,5 +1,6 @@
-//! A blank data folder becomes the first node of a domain that a backup has. A file says that this is under way: whatever comes in between,
-//! the folder is blank again afterwards, or that of a whole node.
+//! Restores a backup into an empty data directory, which becomes the first node of the restored
+//! cluster. A marker file records that a restore is in progress, so after any interruption the
+//! directory ends up either empty or complete.
 
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
@@ -25,15 +26,17 @@ use zeroize::Zeroizing;
 
 use crate::start::{self, LazyOpen};
 
-/// Name of the file in the data folder.
+/// The name of the marker file in the data directory.
 const UNDER_WAY: &str = "restoring";
-/// The authority of the old cluster: its nodes shall not be believed.
+/// The secrets that are not restored. The CA of the old cluster is discarded so that its nodes are
+/// not trusted.
 const FORGOTTEN: &[&str] = &[crate::run::AUTHORITY];
 
-/// A part that comes later does not come at all: somebody has closed the page.
+/// The time after which a stalled upload is abandoned, on the assumption that the browser page was
+/// closed.
 const SILENCE: Duration = Duration::from_secs(300);
 
-/// Restores for the set-up page.
+/// Restores a backup on behalf of the set-up wizard.
 #[derive(Clone)]
 pub(crate) struct FolderRestorer {
     layout: Layout,
@@ -42,7 +45,8 @@ pub(crate) struct FolderRestorer {
 }
 
 impl FolderRestorer {
-    /// Into this folder; `lazy` may have been opened by a set-up that did not come to its end.
+    /// Creates a restorer for this data directory. An incomplete set-up may already have opened
+    /// `lazy`.
     pub(crate) fn new(layout: &Layout, config: &NodeConfig, lazy: &Arc<LazyOpen>) -> Self {
         Self { layout: layout.clone(), config: config.clone(), lazy: lazy.clone() }
     }
@@ -94,36 +98,35 @@ impl Restorer for FolderRestorer {
     }
 }
 
-/// What came of it.
+/// The result of a restore.
 #[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct Restored {
-    /// Host name that the node has taken over.
+    /// The host name that the node has taken over.
     pub(crate) host: String,
     /// The primary domain.
     pub(crate) domain: String,
-    /// When the backup was begun.
+    /// The time at which the backup started.
     pub(crate) at: Timestamp,
-    /// What was in it.
     pub(crate) contents: Contents,
-    /// What a restore point should have had, and was missing or damaged.
+    /// The data that was missing or corrupt in the restore point.
     pub(crate) lost: Vec<String>,
 }
 
-/// Makes the folder blank again if a restore into it was broken off. Blocks.
+/// Empties the data directory if a restore into it was interrupted. This function blocks.
 pub(crate) fn clean_up(layout: &Layout) -> Result<()> {
     let mark = layout.data.join(UNDER_WAY);
     if !mark.exists() {
         return Ok(());
     }
     tracing::warn!(target: "warning", "a backup was not restored to its end: this node is blank again");
-    // the name may have been taken over already
+    // The restore may already have written the host name.
     let NodeConfig { id, host, site, .. } = NodeConfig::default();
     NodeConfig { id, host, site, ..NodeConfig::load(&layout.data)? }.save(&layout.data)?;
     let cleaned = blank(layout).and_then(|()| fs::remove_file(mark));
     cleaned.with_context(|| format!("{} cannot be cleaned", layout.data.display()))
 }
 
-/// Removes everything that a node without a domain can do without.
+/// Removes all state that a node does not need before set-up.
 fn blank(layout: &Layout) -> io::Result<()> {
     for folder in [layout.log(), layout.domain(), layout.auth(), layout.links()] {
         fs::remove_dir_all(&folder)?;
@@ -138,7 +141,8 @@ fn blank(layout: &Layout) -> io::Result<()> {
     Ok(())
 }
 
-/// Restores a backup into the folder of a node without a domain. `tell` hears of each mailbox.
+/// Restores a backup into the data directory of a node that is not set up. `on_progress` is called
+/// for each mailbox.
 pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
     layout: &Layout,
     config: &NodeConfig,
@@ -157,7 +161,7 @@ pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
     blank(layout)?;
     match fill(layout, config, &mut backup, tell).await {
         Ok(restored) => {
-            // from here on it is a node
+            // Removing the marker commits the restore.
             fs::remove_file(&mark)?;
             fs::File::open(&layout.data)?.sync_all()?;
             Ok(restored)
@@ -188,7 +192,8 @@ async fn fill<R: AsyncRead + Unpin + Send>(
         Some(store) => backup.mailboxes(Some(&store), tell).await,
         None => bail!("store {} was not opened", store.0),
     };
-    // what the directory began with is in no log: that has to go before another node can ask for it
+    // The directory's initial state is not in the Raft log, so a checkpoint must purge the log
+    // before another node can request it.
     let durable = open.parts.directory.group().checkpoint().await;
     let stopped = open.node.shutdown().await;
     open.links.stop().await;
@@ -204,7 +209,7 @@ async fn fill<R: AsyncRead + Unpin + Send>(
     Ok(Restored { host, domain, at, contents, lost })
 }
 
-/// Writes what the node needs before it can be opened.
+/// Writes the files that the node needs before it can be opened.
 async fn begin(layout: &Layout, start: &Start) -> Result<Beginning> {
     for (name, content) in &start.certificates {
         if Path::new(name).file_name().is_some_and(|plain| plain == name.as_str()) {

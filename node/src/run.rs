@@ -1,4 +1,4 @@
-//! `posthouse run`: set-up mode, then the services, until the node is told to stop.
+//! `posthouse run`: runs set-up if necessary, and then the services until the node is stopped.
 
 mod acme;
 mod backups;
@@ -44,14 +44,14 @@ use crate::{
 };
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// How often a node that joined looks whether the directory is there.
+/// The polling interval while startup waits for the directory or for other nodes.
 const COPY_LOOK: Duration = Duration::from_millis(50);
-/// How long a start waits for the majority.
+/// How long startup waits for a quorum.
 const CATCH_UP: Duration = Duration::from_secs(5);
-/// How often it says that it still waits.
+/// The interval between log messages while the node waits for the directory.
 const COPY_TELL: Duration = Duration::from_secs(10);
 
-/// Listeners of the services.
+/// The listeners of the services.
 pub(crate) type Listeners = Vec<(Port, TcpListener)>;
 
 pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
@@ -86,10 +86,11 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     }
     let open = match opened {
         Some(open) => open,
-        // it joined a cluster
+        // The node has joined a cluster and is not open yet.
         None => open(&layout, &config).await?,
     };
-    // left behind by a process that was killed: nobody shall take this one for serving already
+    // A killed process may have left the address file behind, which would suggest that this process
+    // is already serving.
     let _ = std::fs::remove_file(layout.addresses());
     if !first_copy(&open, &stop).await {
         return close(Some(open)).await;
@@ -102,7 +103,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     if certificate.follow().await {
         let names = certificate.names();
         if let Err(error) = certificates::reload(&layout.tls(), &config.host, &names, &tls) {
-            // the present one is good enough to begin with
+            // The current certificate is sufficient to start with.
             tracing::error!(target: "error", "{error:#}");
         }
     }
@@ -119,16 +120,16 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         Err(error) => Err(error),
     };
     let closed = close(Some(open)).await;
-    // Nobody shall take the addresses of a stopped node for those of a running one.
+    // The address file of a stopped node must not suggest that the node is running.
     let _ = std::fs::remove_file(layout.addresses());
     match outcome {
-        // a close that failed is what the new start is for
+        // A failed shutdown is ignored, because the restart recovers from it.
         Ok(services::End::Anew) => Err(start_anew()),
         outcome => outcome.map(drop).and(closed),
     }
 }
 
-/// Replaces this process by a new one of the same program with the same arguments; returns only if that fails.
+/// Re-executes the server binary with the same arguments. Returns only on failure.
 fn start_anew() -> anyhow::Error {
     use std::os::unix::process::CommandExt;
     let program = match std::env::current_exe() {
@@ -139,7 +140,8 @@ fn start_anew() -> anyhow::Error {
     anyhow::Error::from(error).context("the program cannot be started anew")
 }
 
-/// Waits until a node that joined has the directory. False: told to stop before.
+/// Waits until a node that has joined has received the directory. Returns false if the node is
+/// stopped first.
 async fn first_copy(open: &Open, stop: &CancellationToken) -> bool {
     let directory = &open.parts.directory;
     if directory.is_set_up() {
@@ -163,8 +165,9 @@ async fn first_copy(open: &Open, stop: &CancellationToken) -> bool {
     true
 }
 
-/// False if this node was removed while it was away. Alone it would not know: it would take mail that nobody sees any more, and
-/// send what others have sent long ago. Where nobody answers it serves after a while.
+/// Returns false if this node was removed from the cluster while it was offline. Without asking its
+/// peers, the node would accept mail that no user can see and resend mail that other nodes sent
+/// long ago. If no peer responds within the timeout, the node assumes that it is still a member.
 async fn belongs(open: &Open) -> bool {
     let (links, clock) = (&open.links, &open.parts.env.clock);
     let heard = || links.removed() || links.peers().iter().any(|peer| peer.reachable);
@@ -180,8 +183,9 @@ async fn belongs(open: &Open) -> bool {
     !links.removed()
 }
 
-/// Waits until the directory here has what was agreed on before the start: what this node has shown before it was
-/// stopped or died must not go back. Without a majority it serves what it has.
+/// Waits until the local directory has applied everything that was committed before startup, so
+/// that state which the node served before it stopped or crashed does not regress. Without a
+/// quorum, the node serves its local copy.
 async fn catch_up(open: &Open) {
     let clock = &open.parts.env.clock;
     let current = async {
@@ -208,7 +212,8 @@ async fn close(open: Option<Open>) -> Result<()> {
     }
 }
 
-/// Sets the node up by answers file or by web page. False: told to stop before.
+/// Sets up the node from an answers file or through the set-up wizard. Returns false if the node is
+/// stopped first.
 async fn set_up(
     layout: &Layout,
     config: &NodeConfig,
@@ -278,13 +283,13 @@ async fn set_up(
     if done {
         offered::forget(layout);
     }
-    // The answer to the last request still goes out: `serve` lets running requests end.
+    // The response to the last request is still sent, because `serve` lets running requests finish.
     pages.cancel();
     while tasks.join_next().await.is_some() {}
     Ok(done)
 }
 
-/// Sets the node up or lets it join, as answers say.
+/// Sets up the node or joins a cluster, as the answers specify.
 async fn apply_answers(answers: &Answers, joiner: &dyn Joiner, lazy: &Arc<LazyOpen>) -> Result<()> {
     if answers.join.is_some() {
         let joined = posthouse_provisioning::join(answers, joiner).await?;
@@ -308,7 +313,7 @@ fn answers(arguments: &RunArguments) -> Result<Option<Answers>> {
     path.map(|path| output::read(&path)).transpose()
 }
 
-/// Says how to get the pages, where the program was built without them.
+/// Logs how to obtain the web UI if the binary was built without it.
 fn tell_missing_pages() {
     if !posthouse_http::HAS_PAGES {
         tracing::warn!(
@@ -318,20 +323,21 @@ fn tell_missing_pages() {
     }
 }
 
-/// The checks for a node with this data folder and configuration.
+/// Returns the set-up checks for a node with this data directory and configuration.
 pub(crate) fn checker(data: &Path, config: &NodeConfig) -> Checker {
     let named = |(port, address): (Port, SocketAddr)| (port.name().to_owned(), address);
-    // what a running node uses itself
+    // The admin port is excluded because the running node uses it.
     let busy = |port: Port| matches!(port, Port::Admin);
     let listen =
         config.addresses().into_iter().filter(|(port, _)| !busy(*port)).map(named).collect();
     Checker { data: data.to_owned(), listen }
 }
 
-/// Listens for the services, as far as that can be done now: one taken port keeps no other service from its work.
+/// Binds the service ports that are currently free, so that one busy port does not block the other
+/// services.
 async fn bind(config: &NodeConfig, silent: &Silent) -> Result<Listeners> {
     let mut listeners = Vec::new();
-    // the links have bound theirs
+    // The cluster links have already bound their port.
     let addresses = config.addresses().into_iter().filter(|(port, _)| *port != Port::Nodes);
     for (port, address) in addresses {
         if let Some(listener) = silent.listen(port, address).await? {
@@ -358,12 +364,12 @@ async fn bind_all(addresses: Vec<(Port, SocketAddr)>) -> Result<Listeners> {
     Ok(listeners)
 }
 
-/// Where listeners listen.
 fn places(listeners: &Listeners) -> Result<Vec<(Port, SocketAddr)>> {
     listeners.iter().map(|(port, listener)| Ok((*port, listener.local_addr()?))).collect()
 }
 
-/// Writes where the services and the links listen, for the command line and for people.
+/// Writes the addresses of the services and the cluster links to a file, for the CLI and for
+/// administrators.
 fn publish(layout: &Layout, bound: &[(Port, SocketAddr)]) -> Result<()> {
     let mut addresses = BTreeMap::new();
     for (port, mut address) in bound.iter().copied() {

@@ -1,4 +1,4 @@
-//! Opening the parts of a node on its data folder, once.
+//! Opens the components of a node from its data directory.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,35 +22,36 @@ use crate::{
     listen::{self, Silent},
 };
 
-/// Threads that read a store's index.
+/// The number of threads that read a store's index.
 const READERS: usize = 4;
-/// How often a lost directory is asked for before the start is given up, and the pause between.
+/// How often fetching a lost directory is retried before startup fails.
 const DIRECTORY_TRIES: u32 = 60;
 const DIRECTORY_PAUSE: Duration = Duration::from_secs(1);
-/// The store that the first node of a cluster begins with.
+/// The store that the first node of a cluster creates.
 const FIRST_STORE: StoreId = StoreId(1);
 
-/// An open node: its parts and the consensus that they share.
+/// An open node: its components and the Raft layer that they share.
 #[derive(Clone)]
 pub(crate) struct Open {
-    /// Log and groups.
+    /// The Raft log and groups.
     pub(crate) node: Node,
-    /// The way to other nodes.
+    /// The connections to other nodes.
     pub(crate) links: Links,
-    /// What this node proves itself with.
+    /// The key and certificates with which this node authenticates to other nodes.
     pub(crate) identity: Identity,
-    /// What services use.
+    /// The components that the services use.
     pub(crate) parts: Parts,
-    /// Ports that cannot be had yet.
+    /// The ports that could not be bound yet.
     pub(crate) silent: Silent,
 }
 
-/// Opens the node's parts as they are on disk; new ones as a cluster of one.
+/// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
 pub(crate) async fn open(layout: &Layout, config: &NodeConfig) -> Result<Open> {
     let env = Environment::real();
     let mut identity = Identity::open(&layout.links(), config.id, &config.host, &env)?;
     if given_up::is_void(&layout.domain()) && !identity.trust.joined {
-        // the directory comes from the others now, also to the node that once began the cluster
+        // The directory must now be fetched from other nodes, even by the node that bootstrapped
+        // the cluster.
         identity.trust.joined = true;
         identity.trust.save(&layout.links())?;
     }
@@ -75,7 +76,7 @@ pub(crate) async fn open(layout: &Layout, config: &NodeConfig) -> Result<Open> {
     for info in stores_of(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
             Ok(store) => stores.add(store),
-            // one that was lost and that others have follows later
+            // A lost store that other nodes have is reseeded later.
             Err(error) => drop(damaged::set_aside(&node, layout, &info, error).await?),
         }
     }
@@ -87,7 +88,7 @@ pub(crate) async fn open(layout: &Layout, config: &NodeConfig) -> Result<Open> {
     Ok(Open { node, links, identity, parts, silent })
 }
 
-/// Opens the directory; one that was lost comes from `others` first.
+/// Opens the directory. A lost directory is first fetched from `others`.
 async fn open_directory(
     node: &Node,
     layout: &Layout,
@@ -102,7 +103,7 @@ async fn open_directory(
     let mut tries = 0;
     loop {
         match Directory::open_from(node, options.clone(), others).await {
-            // they may have to be connected first
+            // The other nodes may not be connected yet.
             Err(OpenError::Behind(reason)) if tries < DIRECTORY_TRIES => {
                 tracing::warn!(target: "warning", reason, "the directory cannot be had yet");
                 node.environment().clock.sleep(DIRECTORY_PAUSE).await;
@@ -113,7 +114,8 @@ async fn open_directory(
     }
 }
 
-/// The stores of which node `me` has a replica; the first node's store is there before the directory is.
+/// Returns the stores of which node `me` has a replica. The first node's store exists before the
+/// directory is set up.
 fn stores_of(directory: &Directory, me: u64, first: bool) -> Vec<StoreInfo> {
     if first && !directory.is_set_up() {
         let info =
@@ -123,8 +125,9 @@ fn stores_of(directory: &Directory, me: u64, first: bool) -> Vec<StoreInfo> {
     directory.stores().into_iter().filter(|store| store.replicas.contains(&me)).collect()
 }
 
-/// Opens this node's replica of a store. Its home begins it; everybody else waits to get it from the others. A database that was lost
-/// comes from `others`, which takes as long as copying it.
+/// Opens this node's replica of a store. The home node bootstraps the store, and all other nodes
+/// wait to receive it through replication. A lost database is copied from `others`, and the call
+/// returns only when the copy is complete.
 pub(crate) async fn open_store(
     node: &Node,
     layout: &Layout,
@@ -132,7 +135,7 @@ pub(crate) async fn open_store(
     others: &[NodeId],
 ) -> Result<Store> {
     let me = node.id().0;
-    // of an earlier replica nothing may be left
+    // No files of an earlier replica may remain.
     given_up::finish(node, layout, info.id.0).await?;
     let folder = layout.store(info.id.0);
     given_up::begin_anew(node, GroupId(info.id.0), folder.clone()).await?;
@@ -156,7 +159,8 @@ async fn link(
     };
     let listener = match had {
         Some(listener) => listener,
-        // turned off or taken: nobody can reach this node, but it can reach others
+        // The cluster port is disabled or busy. Other nodes cannot connect to this node, but it can
+        // connect to them.
         None => listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await?,
     };
     let options = LinkOptions {
@@ -177,7 +181,7 @@ async fn link(
     Ok(links)
 }
 
-/// Where mailboxes and stores are, from the directory.
+/// Looks up the locations of mailboxes and stores in the directory.
 struct Places(Directory);
 
 impl Locate for Places {
@@ -226,7 +230,7 @@ impl Locate for Places {
     }
 }
 
-/// Opens a node during set-up, when its host name is known; the second call gets what the first opened.
+/// Opens a node during set-up, once its host name is known. Later calls reuse the open node.
 pub(crate) struct LazyOpen {
     layout: Layout,
     config: NodeConfig,
@@ -238,14 +242,15 @@ impl LazyOpen {
         Arc::new(Self { layout, config, open: Mutex::new(open) })
     }
 
-    /// What was opened, if anything was.
+    /// Takes the node, if it has been opened.
     pub(crate) async fn take(&self) -> Option<Open> {
         self.open.lock().await.take()
     }
 
     async fn get(&self, host: &str, site: &str) -> Result<Parts> {
         let mut slot = self.open.lock().await;
-        // Written first: a node that is set up must know its name after a crash.
+        // The configuration is written first, because a node that is set up must know its host name
+        // after a crash.
         let host = host.to_ascii_lowercase();
         let config = NodeConfig { host, site: site.to_owned(), ..self.config.clone() };
         if slot.is_none() {
@@ -259,7 +264,7 @@ impl LazyOpen {
     }
 }
 
-/// The opener for the set-up doors.
+/// Opens the node for each of the set-up methods.
 pub(crate) struct SetupOpener(pub(crate) Arc<LazyOpen>);
 
 impl Opener for SetupOpener {

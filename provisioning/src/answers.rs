@@ -1,4 +1,4 @@
-//! What set-up needs to know.
+//! The input that setup requires, and its validation.
 
 use std::path::PathBuf;
 
@@ -6,38 +6,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Password, check_code};
 
-/// Everything that set-up asks. All doors fill this.
+/// All input to setup. Every front end fills in this structure.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Answers {
-    /// Host name of this node as clients reach it: `mail.example.test`.
+    /// The host name by which clients reach this node, such as `mail.example.test`.
     pub host: String,
-    /// Code of `posthouse cluster invite`: this node joins that cluster. Domain, administrator and everything
-    /// after them are not asked then, since the cluster has them.
+    /// The code from `posthouse cluster invite`. If set, this node joins that cluster, which
+    /// supplies the domain, the administrator and all later fields.
     #[serde(default)]
     pub join: Option<Password>,
-    /// Addresses (`host:port`) where other nodes reach this one; only with `join`. Empty: found out.
+    /// The addresses (`host:port`) at which other nodes reach this one. They are used only with
+    /// `join`, and are detected automatically if empty.
     #[serde(default)]
     pub links: Vec<String>,
-    /// Primary mail domain: `example.test`.
+    /// The primary mail domain, such as `example.test`.
     #[serde(default)]
     pub domain: String,
-    /// Name of the site that this node stands in; empty: [`Answers::site`].
+    /// The node's site. If empty, see [`Answers::site`].
     #[serde(default)]
     pub site: String,
-    /// First administrator, an ordinary user with full rights.
+    /// The first administrator, who is an ordinary user with full rights.
     #[serde(default)]
     pub administrator: UserAnswers,
-    /// Active Directory to map accounts from.
+    /// The external directory from which accounts are mapped.
     #[serde(default)]
     pub directory: Option<DirectoryAnswers>,
-    /// Users to make.
+    /// The users to create.
     #[serde(default)]
     pub users: Vec<UserAnswers>,
-    /// Groups to make.
+    /// The groups to create.
     #[serde(default)]
     pub groups: Vec<GroupAnswers>,
-    /// Aliases to make.
+    /// The aliases to create.
     #[serde(default)]
     pub aliases: Vec<AliasAnswers>,
 }
@@ -46,15 +47,15 @@ pub struct Answers {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UserAnswers {
-    /// Login name, the part before the `@`.
+    /// The login name, without the domain.
     pub name: String,
-    /// Name as it is shown; the login name if empty.
+    /// The display name. If empty, the login name is used.
     #[serde(default)]
     pub display_name: String,
-    /// Password. Left out: one is generated and shown once.
+    /// The password. If omitted, one is generated and shown once.
     #[serde(default)]
     pub password: Option<Password>,
-    /// Business telephone.
+    /// The business telephone number.
     #[serde(default)]
     pub phone: String,
 }
@@ -63,12 +64,11 @@ pub struct UserAnswers {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GroupAnswers {
-    /// Name.
     pub name: String,
-    /// Local part of its address; left out: it gets no mail.
+    /// The local part of the group's address. If omitted, the group receives no mail.
     #[serde(default)]
     pub address: Option<String>,
-    /// Login names of its members.
+    /// The login names of the members.
     #[serde(default)]
     pub members: Vec<String>,
 }
@@ -77,13 +77,13 @@ pub struct GroupAnswers {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AliasAnswers {
-    /// Pattern: local part with `*` and `?`.
+    /// The local part, which can contain the wildcards `*` and `?`.
     pub name: String,
-    /// Where its mail goes.
+    /// The addresses to which the alias expands.
     pub targets: Vec<String>,
 }
 
-/// How the connection to the directory is protected.
+/// The TLS mode of the connection to the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tls {
@@ -94,7 +94,7 @@ pub enum Tls {
     StartTls,
 }
 
-/// What kind of directory it is.
+/// The type of an external directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DirectoryKind {
@@ -107,110 +107,115 @@ pub enum DirectoryKind {
     Ldap,
 }
 
-/// A directory to map.
+/// An external directory from which accounts are mapped.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DirectoryAnswers {
-    /// What it is.
     #[serde(default)]
     pub kind: DirectoryKind,
-    /// Name of the directory's domain: `ad.example.test`.
+    /// The DNS name of the directory's domain, such as `ad.example.test`.
     pub domain: String,
-    /// Controllers, `host` or `host:port`; empty: found by DNS.
+    /// The domain controllers, as `host` or `host:port`. If empty, they are discovered through DNS.
     #[serde(default)]
     pub controllers: Vec<String>,
-    /// Protection.
     #[serde(default)]
     pub tls: Tls,
-    /// Certificate authorities in PEM; empty: the system's.
+    /// The trusted CA certificates in PEM format. Empty selects the system's trust store.
     #[serde(default)]
     pub ca: String,
-    /// File to read `ca` from (answers file only).
+    /// A file from which `ca` is read (answers file only).
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// Account that may read the directory; not with `join`.
+    /// The bind account for reading the directory. It must be omitted when joining an Active
+    /// Directory.
     #[serde(default)]
     pub bind_name: String,
-    /// Its password.
     #[serde(default)]
     pub bind_password: Password,
-    /// Join the directory: the cluster gets an account of its own there, with which it also reads. An Open Directory gives it keys for
-    /// its services, and is read with the account above.
+    /// If set, the cluster joins the directory. In Active Directory it gets a machine account,
+    /// which it also uses for reading. Open Directory issues keys for the cluster's services and is
+    /// read with the bind account.
     #[serde(default)]
     pub join: Option<DirectoryJoinAnswers>,
-    /// Where to search; empty: everywhere. Not with `join`.
+    /// The search base. Empty searches the whole directory. It must be omitted when joining an
+    /// Active Directory.
     #[serde(default)]
     pub base: String,
-    /// LDAP filter that mapped users must match besides being users; empty: all. Not with `join`.
+    /// An additional LDAP filter that users must match to be mapped. Empty matches all users. It
+    /// must be omitted when joining an Active Directory.
     #[serde(default)]
     pub user_filter: String,
-    /// Keytab for Kerberos sign-on (answers file only).
+    /// A keytab for Kerberos authentication (answers file only).
     #[serde(default)]
     pub keytab_file: Option<PathBuf>,
 }
 
 impl DirectoryAnswers {
-    /// Whether the cluster becomes a member with an account of its own, which only an Active Directory has for it.
+    /// Returns whether the cluster joins with its own machine account, which only Active Directory
+    /// provides.
     pub fn gives_account(&self) -> bool {
         self.kind == DirectoryKind::ActiveDirectory && self.join.is_some()
     }
 
-    /// Who makes keys for the services of this node, where there is no such account.
+    /// Returns the credentials for creating this node's service keys, if the cluster joins without
+    /// a machine account.
     pub fn keys_by(&self) -> Option<&DirectoryJoinAnswers> {
         self.join.as_ref().filter(|_| !self.gives_account())
     }
 }
 
-/// How to join a directory.
+/// The credentials and options for joining a directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DirectoryJoinAnswers {
-    /// Who may make the account: `Administrator`, `user@domain` or `DOMAIN\user`.
+    /// A user who may create the machine account: `Administrator`, `user@domain` or `DOMAIN\user`.
     pub user: String,
-    /// His password; used once and not kept.
+    /// The user's password, which is used once and is not stored.
     #[serde(default)]
     pub password: Password,
-    /// File to read `password` from, its first line (answers file only).
+    /// A file whose first line is `password` (answers file only).
     #[serde(default)]
     pub password_file: Option<PathBuf>,
-    /// Name of the account; `POSTHOUSE` if empty.
+    /// The name of the machine account. The default is `POSTHOUSE`.
     #[serde(default)]
     pub computer: String,
-    /// Container, such as `OU=Servers`; empty: the domain's usual one.
+    /// The container, such as `OU=Servers`. Empty selects the domain's default container.
     #[serde(default)]
     pub ou: String,
-    /// Host names that clients use besides that of this node.
+    /// The host names that clients use in addition to this node's.
     #[serde(default)]
     pub names: Vec<String>,
-    /// Whether an account of that name may be taken over.
+    /// Whether an existing account with that name may be taken over.
     #[serde(default)]
     pub replace: bool,
-    /// Fingerprint (SHA-256) of the controller's certificate, if it comes from no known authority.
+    /// The SHA-256 fingerprint of the controller's certificate, if no trusted CA issued it.
     #[serde(default)]
     pub trust: String,
 }
 
-/// An answer that cannot be used.
+/// A validation error in one answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
-    /// Which answer, as a path: `administrator.password`.
+    /// The path of the answer, such as `administrator.password`.
     pub field: String,
-    /// What is wrong with it and what would be right.
+    /// A description of the error and of the expected value.
     pub message: String,
 }
 
-/// Why an answers file cannot be used.
+/// The reason why an answers file cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum AnswersError {
-    /// It is not TOML, or has an unknown or missing key. The text names line and key.
+    /// The file is not valid TOML, or has an unknown or missing key. The text names the line and
+    /// the key.
     #[error("the answers file cannot be read: {0}")]
     Syntax(String),
-    /// A file that it names cannot be read.
+    /// A file to which the answers refer cannot be read.
     #[error("{0} cannot be read: {1}")]
     File(PathBuf, std::io::Error),
 }
 
-/// What a parser says, without the value that it complains of: that may be a password. Names of keys stay.
+/// Removes the offending value from a parser message, because it may be a password. Key names are
+/// kept.
 fn without_value(message: &str) -> String {
     match message.rsplit_once(", expected ") {
         Some((what, wanted)) if !what.starts_with("unknown field") => format!("expected {wanted}"),
@@ -219,10 +224,10 @@ fn without_value(message: &str) -> String {
 }
 
 impl Answers {
-    /// Largest answers file in bytes.
+    /// The maximum size of an answers file, in bytes.
     pub const MAX_FILE: usize = 1 << 20;
 
-    /// Reads an answers file. Files that it names are read too.
+    /// Parses an answers file, and reads the CA and password files to which it refers.
     pub fn from_toml(text: &str) -> Result<Self, AnswersError> {
         if text.len() > Self::MAX_FILE {
             return Err(AnswersError::Syntax("it is larger than 1 MiB".to_owned()));
@@ -248,13 +253,14 @@ impl Answers {
         Ok(answers)
     }
 
-    /// The site of a new domain's first node: `main` if nothing was answered.
+    /// Returns the site of a new domain's first node, which defaults to `main`.
     pub fn site(&self) -> &str {
         let site = self.site.trim();
         if site.is_empty() { "main" } else { site }
     }
 
-    /// What is wrong with the answers, all of it. Empty: they can be applied, or joined with.
+    /// Returns all validation errors. If there are none, the answers can be applied or used to
+    /// join.
     pub fn problems(&self) -> Vec<Problem> {
         let mut found = match &self.join {
             None => self.domain_problems(),
@@ -337,7 +343,7 @@ impl Answers {
     }
 }
 
-/// Longest name of a site in bytes.
+/// The maximum length of a site name, in bytes.
 const MAX_SITE: usize = 64;
 const HOST: &str = "a full host name is needed, such as mail.example.test";
 const NAME: &str = "lower-case letters, digits, dot, hyphen and underscore are allowed";
@@ -349,13 +355,13 @@ fn check_user(field: &str, user: &UserAnswers, check: &mut impl FnMut(&str, bool
     }
 }
 
-/// Characters of a local name.
+/// Returns whether `name` is a valid name for a local user or group.
 fn is_name(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c);
     !name.is_empty() && name.len() <= 64 && name.chars().all(allowed)
 }
 
-/// A host or domain name of at least two labels (RFC 1123 §2.1).
+/// Returns whether `name` is a host or domain name with at least two labels (RFC 1123 §2.1).
 pub(crate) fn is_host(name: &str) -> bool {
     let label = |label: &str| {
         !label.is_empty()
@@ -367,7 +373,8 @@ pub(crate) fn is_host(name: &str) -> bool {
     name.len() <= 253 && name.contains('.') && name.split('.').all(label)
 }
 
-/// `host:port`; the host a name or an IP address, of version 6 in brackets.
+/// Returns whether `text` has the form `host:port`. The host is a name, an IPv4 address, or an IPv6
+/// address in brackets.
 fn is_link(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).map_or_else(
@@ -377,7 +384,7 @@ fn is_link(text: &str) -> bool {
     port.parse::<u16>().is_ok_and(|port| port > 0) && (address || is_host(host))
 }
 
-/// A code that was never made by a cluster.
+/// Returns a well-formed invitation code that no cluster has issued.
 #[cfg(test)]
 pub(crate) fn example_code() -> String {
     let addresses = vec!["192.0.2.1:4041".to_owned()];

@@ -1,4 +1,4 @@
-//! From answers to a domain: one agreed command makes everything or nothing.
+//! Creates a domain from the answers, atomically, with one replicated command.
 
 use std::sync::Arc;
 
@@ -16,65 +16,64 @@ use crate::{
     Tls, UserAnswers, directory,
 };
 
-/// Opens this node's parts as a new cluster of one. Called once answers are known to be good; calling it
-/// again returns the same parts.
+/// Opens this node's components as a new single-node cluster. It is called after the answers have
+/// been validated, and a repeated call returns the same components.
 pub trait Opener: Send + Sync + 'static {
-    /// Opens them for a node that clients reach as `host`.
+    /// Opens the components for a node that clients reach as `host`.
     fn open(&self, host: &str, site: &str) -> BoxFuture<Result<Parts, String>>;
 }
 
-/// A password that was generated, to be shown once.
+/// A generated password, which is shown once.
 #[derive(Clone, Debug)]
 pub struct Generated {
-    /// Address that it belongs to.
+    /// The address of the user to whom the password belongs.
     pub address: String,
-    /// The password.
     pub password: Password,
 }
 
-/// What set-up made.
+/// The result of a successful setup.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
-    /// Passwords that were generated.
     pub generated: Vec<Generated>,
-    /// Things that did not work and can be done later, in words.
+    /// Descriptions of the steps that failed and can be completed later.
     pub warnings: Vec<String>,
-    /// The account in the directory that was joined, such as `POSTHOUSE$ of ad.example.test`.
+    /// The machine account in the joined directory, such as `POSTHOUSE$ of ad.example.test`.
     pub joined: Option<String>,
 }
 
-/// Why nothing was set up.
+/// The reason why setup failed without changing anything.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
-    /// Some answers cannot be used.
+    /// Some answers are invalid.
     #[error("{}", .0.iter().map(|p| format!("{}: {}", p.field, p.message)).collect::<Vec<_>>().join("; "))]
     Invalid(Vec<Problem>),
-    /// The node is set up already. It stays as it is.
+    /// The node is already set up, and is left unchanged.
     #[error("this node is set up already; nothing was changed")]
     AlreadySetUp,
-    /// The data folder could not be opened.
+    /// The data directory could not be opened.
     #[error("the node's data cannot be opened: {0}")]
     Open(String),
-    /// The directory refused.
+    /// The change to the replicated directory failed.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// The cluster did not take this node, or was not reached.
+    /// The cluster refused this node or was unreachable.
     #[error("{0}")]
     Join(String),
-    /// The directory cannot be joined as the answers say. Nothing was made, neither here nor there.
+    /// The external directory cannot be joined with these answers. Nothing was created locally or
+    /// in the directory.
     #[error(transparent)]
     Directory(#[from] Obstacle),
-    /// A file that the answers name cannot be used.
+    /// A file to which the answers refer cannot be used.
     #[error("{0}")]
     File(String),
 }
 
-/// Sets the node up.
+/// Sets up the node.
 pub async fn apply(answers: &Answers, opener: &dyn Opener) -> Result<Outcome, ApplyError> {
     apply_telling(answers, opener, &|_| {}).await
 }
 
-/// Sets the node up, and tells whoever waits what is being done, in words.
+/// Sets up the node, and calls `progress` with a description of each stage.
 pub async fn apply_telling(
     answers: &Answers,
     opener: &dyn Opener,
@@ -220,7 +219,7 @@ impl<'a> Builder<'a> {
             let account = self.account(&alias.name, &alias.name, Vec::new(), Kind::Alias(info));
             self.add(account);
         }
-        // one that is joined becomes a source by that
+        // A joined directory becomes a source as part of the join.
         if let Some(directory) = answers.directory.as_ref().filter(|d| !d.gives_account()) {
             let spec = source_spec(directory, self.domain, &self.parts.auth);
             self.changes.push(Change::PutSource(Box::new(spec)));
@@ -295,7 +294,7 @@ impl<'a> Builder<'a> {
     }
 }
 
-/// The source that these answers describe; the password is sealed by the node's vault.
+/// Builds the source that the answers describe. The node's vault encrypts the bind password.
 pub fn source_spec(
     answers: &DirectoryAnswers,
     domain: DomainId,
@@ -307,7 +306,7 @@ pub fn source_spec(
     spec
 }
 
-/// The same without the password, for trying it out.
+/// Builds the source without its password, for connection tests.
 pub(crate) fn unsealed_spec(answers: &DirectoryAnswers, domain: DomainId) -> SourceSpec {
     SourceSpec {
         id: SourceId(fresh_id()),
@@ -336,7 +335,7 @@ pub(crate) fn unsealed_spec(answers: &DirectoryAnswers, domain: DomainId) -> Sou
     }
 }
 
-/// An opener that hands out parts that are open already.
+/// Returns components that are already open.
 impl Opener for Parts {
     fn open(&self, _host: &str, _site: &str) -> BoxFuture<Result<Parts, String>> {
         let parts = Arc::new(self.clone());

@@ -1,4 +1,4 @@
-//! Checks before set-up: each says what it found and, where something is wrong, what to do.
+//! Preflight checks for setup. Each reports its finding and, if there is a problem, a remedy.
 
 use std::{
     fs,
@@ -12,28 +12,26 @@ use serde::Serialize;
 
 use crate::PortProblem;
 
-/// How a check came out.
+/// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum CheckOutcome {
-    /// Good.
     Ok,
-    /// Set-up can go on; something will not work as it should.
+    /// Setup can continue, but something will not work correctly.
     Warning,
-    /// Set-up cannot go on.
+    /// Setup cannot continue.
     Failed,
 }
 
-/// One check.
+/// The result of one check.
 #[derive(Clone, Debug, Serialize)]
 pub struct Check {
-    /// Short name: `clock`, `disk`, `port 25`.
+    /// A short name, such as `clock`, `disk` or `port 25`.
     pub name: String,
-    /// How it came out.
     pub outcome: CheckOutcome,
-    /// What was found.
+    /// The finding.
     pub detail: String,
-    /// What to do; empty where all is well.
+    /// The corrective action, or empty if none is needed.
     pub remedy: String,
 }
 
@@ -46,22 +44,24 @@ impl Check {
 /// Runs the checks of one node.
 #[derive(Clone, Debug)]
 pub struct Checker {
-    /// Data folder.
+    /// The data directory.
     pub data: PathBuf,
-    /// Addresses that services will listen on, with their names. Those that this process holds already are left out.
+    /// The names and listen addresses of the services. Addresses that this process has already
+    /// bound are omitted.
     pub listen: Vec<(String, SocketAddr)>,
 }
 
-/// Free space that a node needs to start with.
+/// The free space that a node needs in order to start.
 const MIN_FREE_BYTES: u64 = 1 << 30;
-/// A sync slower than this makes every acknowledgement slow.
+/// An fsync slower than this delays every acknowledgement noticeably.
 const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// No correct clock shows less: this version did not exist before.
+/// A Unix time before this version was built. A clock that shows an earlier time is wrong.
 const BUILT_AFTER: u64 = 1_790_000_000;
 const DNS_PATIENCE: Duration = Duration::from_secs(4);
 
 impl Checker {
-    /// All checks. `host` and `domain` may be empty while they are not known yet: DNS is looked at later then.
+    /// Runs all checks. `host` and `domain` may be empty if they are not yet known, in which case
+    /// the DNS check is skipped.
     pub async fn run(&self, host: &str, domain: &str) -> Vec<Check> {
         let this = self.clone();
         let local = tokio::task::spawn_blocking(move || {
@@ -105,7 +105,7 @@ impl Checker {
         }
     }
 
-    /// The checks of the ports. Their addresses are forgotten: [`Self::run`] leaves them out then.
+    /// Runs the port checks and clears the listen addresses, so that [`Self::run`] skips them.
     pub fn take_ports(&mut self) -> Vec<Check> {
         let checks = self.ports();
         self.listen.clear();
@@ -125,7 +125,7 @@ fn port(service: &str, address: SocketAddr) -> Check {
         }
         Err(error) => {
             let PortProblem { reason, remedy, passing } = PortProblem::of(address, &error);
-            // the node serves without it until then
+            // The node can run without this listener until the address becomes available.
             let outcome = if passing { CheckOutcome::Warning } else { CheckOutcome::Failed };
             let detail = format!("{service} cannot listen on {address}: {reason}");
             Check::new(&name, outcome, detail, &remedy)
@@ -158,7 +158,8 @@ fn clock() -> Check {
             "",
         );
     }
-    // on an appliance nobody can turn anything on: there it runs, and needs a server that answers
+    // On an appliance, nobody can enable NTP by hand. It is already running there and only needs a
+    // reachable time server.
     let (found, remedy) = match timesyncd.exists() {
         true => (
             "no time server has answered yet",
@@ -215,7 +216,7 @@ async fn dns(host: &str, domain: &str) -> Check {
     }
 }
 
-/// Free bytes, and how long a sync of a small write takes (median of nine).
+/// Returns the free space in bytes, and the median duration of nine small writes with fsync.
 fn measure(folder: &Path) -> std::io::Result<(u64, Duration)> {
     fs::create_dir_all(folder)?;
     let path = folder.join(".disk-check");

@@ -1,5 +1,6 @@
-//! The step of set-up that joins a directory: everything that can be known is looked at before the domain is made; the account
-//! itself is made afterwards, since its password is kept in the replicated directory.
+//! The setup step that joins an external directory. All possible checks run before the domain is
+//! created. The machine account is created afterwards, because its password is stored in the
+//! replicated directory.
 
 use posthouse_auth::membership::{JoinReport, JoinRequest, Membership, services};
 use posthouse_directory::{Actor, SourceTls};
@@ -8,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{Answers, DirectoryAnswers, DirectoryJoinAnswers, Parts, Problem, Tls};
 
-/// Where the directory is.
+/// Builds the connection parameters of the directory.
 fn target(answers: &DirectoryAnswers) -> Target {
     Target {
         domain: answers.domain.to_ascii_lowercase(),
@@ -26,17 +27,19 @@ fn administrator(by: &DirectoryJoinAnswers) -> Administrator {
     Administrator { user: by.user.clone(), password }
 }
 
-/// Why a directory cannot be joined as the answers say. Nothing was made, neither here nor there.
+/// The reason why a directory cannot be joined with the given answers. Nothing was created locally
+/// or in the directory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}. {remedy}")]
 pub struct Obstacle {
-    /// The cause.
     pub message: String,
-    /// What to do.
+    /// The corrective action.
     pub remedy: String,
-    /// Which answer is to blame, as a path: `directory.join.password`; empty: none.
+    /// The path of the answer at fault, such as `directory.join.password`, or empty if there is
+    /// none.
     pub field: String,
-    /// The controller's certificate, if that is the obstacle: whoever compared its fingerprint may agree to it.
+    /// The controller's certificate, if the problem is that it is untrusted. An administrator can
+    /// accept it after comparing its fingerprint.
     pub certificate: Option<Box<Shown>>,
 }
 
@@ -52,10 +55,11 @@ impl From<JoinError> for Obstacle {
     }
 }
 
-/// Looks whether the directory that the answers name is trusted, and can be joined if they say so. Makes nothing.
+/// Checks that the directory in the answers has a trusted certificate and, if a join is requested,
+/// that it can be joined. It creates nothing.
 ///
 /// # Errors
-/// With the first obstacle.
+/// Returns the first problem found.
 pub async fn look_at_directory(answers: &Answers) -> Result<(), Obstacle> {
     let mut problems = answers.problems().into_iter();
     let wrong = problems.find(|problem| problem.field.starts_with("directory"));
@@ -69,7 +73,8 @@ pub async fn look_at_directory(answers: &Answers) -> Result<(), Obstacle> {
     }
 }
 
-/// Where the directory is, with the certificate that was agreed to if no known authority signed it.
+/// Returns the connection parameters of the directory. If no trusted CA issued its certificate, the
+/// certificate that matches `fingerprint` is pinned.
 async fn trusted(directory: &DirectoryAnswers, fingerprint: &str) -> Result<Target, Obstacle> {
     let mut target = target(directory);
     let now = posthouse_cluster::Environment::real().clock.now();
@@ -80,13 +85,14 @@ async fn trusted(directory: &DirectoryAnswers, fingerprint: &str) -> Result<Targ
     Ok(target)
 }
 
-/// A directory that was looked at and can be joined.
+/// A directory join that has passed its preflight checks.
 pub(crate) struct Ready {
     target: Target,
     by: DirectoryJoinAnswers,
 }
 
-/// Looks whether the directory that the answers name can be joined. Makes nothing. `None`: it is not to be joined.
+/// Checks that the directory in the answers can be joined, without creating anything. Returns
+/// `None` if no machine account is to be created.
 pub(crate) async fn check(answers: &Answers) -> Result<Option<Ready>, Obstacle> {
     let Some(directory) = &answers.directory else { return Ok(None) };
     let Some(by) = directory.join.as_ref().filter(|_| directory.gives_account()) else {
@@ -106,7 +112,8 @@ pub(crate) async fn check(answers: &Answers) -> Result<Option<Ready>, Obstacle> 
     Ok(Some(Ready { target, by: by.clone() }))
 }
 
-/// The certificate that a fingerprint in the answers agrees to.
+/// Returns the controller's certificate in PEM format if it matches the fingerprint from the
+/// answers.
 fn agreed(look: &Look, fingerprint: &str) -> Result<String, Obstacle> {
     let plain = |text: &str| -> String {
         text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase()
@@ -135,7 +142,8 @@ fn computer(by: &DirectoryJoinAnswers) -> &str {
     if name.is_empty() { "POSTHOUSE" } else { name }
 }
 
-/// Joins. The domain is there; the error is for the administrator, who can join later.
+/// Joins the directory after the domain has been created. The error text tells the administrator
+/// how to join later.
 pub(crate) async fn join(parts: &Parts, ready: Ready) -> Result<JoinReport, String> {
     let Ready { target, by } = ready;
     let request = JoinRequest {
@@ -153,7 +161,8 @@ pub(crate) async fn join(parts: &Parts, ready: Ready) -> Result<JoinReport, Stri
     joined.map_err(|e| format!("{} {later}", e.explain()))
 }
 
-/// Has the administrator of the directory that was just added make keys. The error is for the administrator, who can do it later.
+/// Creates service keys in the directory that was just added, using its administrator's
+/// credentials. The error text tells the administrator how to do this later.
 pub(crate) async fn make_keys(parts: &Parts, by: &DirectoryJoinAnswers) -> Result<(), String> {
     let sources = parts.directory.sources();
     let source = sources.first().ok_or("there is no directory")?;

@@ -1,14 +1,16 @@
-//! Joining a cluster instead of making a domain: what all doors check and say.
+//! Joins an existing cluster instead of creating a domain. All setup front ends share this
+//! validation.
 
 use posthouse_cluster::{env::BoxFuture, join::InviteCode};
 
 use crate::{Answers, ApplyError, Problem};
 
-/// Makes this node one of the cluster whose member made the code.
+/// Adds this node to the cluster that issued an invitation code.
 pub trait Joiner: Send + Sync + 'static {
-    /// Knocks at the addresses in the code. `site` may be empty: that of the node that answers; `links`: addresses
-    /// (`host:port`) where other nodes reach this one, empty: found out. The error is for the administrator and
-    /// says what to do; after it this node is as it was and the same code may be tried again.
+    /// Sends a join request to the addresses in the code. An empty `site` selects the site of the
+    /// responding node. `links` are the addresses (`host:port`) at which other nodes reach this
+    /// one, and are detected automatically if empty. The error text tells the administrator what to
+    /// do. After an error, the node is unchanged and the same code can be retried.
     fn join(
         &self,
         code: String,
@@ -18,21 +20,21 @@ pub trait Joiner: Send + Sync + 'static {
     ) -> BoxFuture<Result<JoinOutcome, String>>;
 }
 
-/// What joining brought.
+/// The result of a successful join.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinOutcome {
-    /// Name of the cluster.
+    /// The cluster name.
     pub cluster: String,
-    /// Number of this node in it.
+    /// The id assigned to this node.
     pub node: u64,
 }
 
-/// Whether a text is a code, without sending anything: the addresses in it, or what is wrong.
+/// Parses an invitation code without contacting the cluster, and returns the addresses in it.
 pub fn check_code(code: &str) -> Result<Vec<String>, String> {
     code.parse::<InviteCode>().map(|code| code.addresses).map_err(|error| error.to_string())
 }
 
-/// Joins as the answers say.
+/// Validates the answers and joins the cluster.
 pub async fn join(answers: &Answers, joiner: &dyn Joiner) -> Result<JoinOutcome, ApplyError> {
     let problems = answers.problems();
     if !problems.is_empty() {

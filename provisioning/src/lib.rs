@@ -1,9 +1,11 @@
-//! How a node comes to life: answers, checks, and the steps that make a domain out of them.
+//! Initial setup of a node: the answers, the preflight checks, and the steps that create a domain
+//! from them.
 //!
-//! Three doors fill the same [`Answers`] and run the same steps: an answers file
-//! ([`Answers::from_toml`]), the terminal ([`terminal`]), and web pages ([`web`]). Either everything is
-//! set up or nothing: the domain appears by one agreed command. With a code they make the node one of a cluster
-//! instead ([`join`]), and with a backup the first one of the domain that was lost ([`posthouse_backup::file`]).
+//! Three front ends fill in the same [`Answers`] and run the same steps: an answers file
+//! ([`Answers::from_toml`]), the terminal ([`terminal`]) and the web UI ([`web`]). Setup is atomic,
+//! because a single replicated command creates the domain. With an invitation code, the node joins
+//! an existing cluster instead ([`join`]). With a backup, it becomes the first node of the restored
+//! domain ([`posthouse_backup::file`]).
 #![forbid(unsafe_code)]
 
 mod answers;

@@ -1,26 +1,25 @@
-//! What a machine's own name suggests. Most are called `vm` or `localhost`, which is no host name of a mail server: what would be
-//! refused is not suggested.
+//! Derives setup suggestions from the system's host name. Most machines are named `vm` or
+//! `localhost`, which is not valid for a mail server, and an invalid name is never suggested.
 
 use crate::answers::is_host;
 
-/// Endings that only say that nobody gave the machine a domain.
+/// The suffixes that indicate that the machine has no real domain.
 const NO_DOMAINS: [&str; 3] = ["local", "localdomain", "localhost"];
-/// For machines whose own name says nothing.
+/// The name that is suggested if the machine's own name is unusable.
 const USUAL: &str = "mail";
 
-/// Suggestions from a machine's name.
+/// The suggestions derived from the system's host name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MachineName {
-    /// Its full name, such as `mail.example.test`; empty if it has none.
+    /// The fully qualified name, such as `mail.example.test`, or empty if there is none.
     pub(crate) host: String,
-    /// The domain in that.
+    /// The domain part of `host`.
     pub(crate) domain: String,
-    /// What it can be called within a domain.
+    /// The machine's short name within a domain.
     pub(crate) computer: String,
 }
 
 impl MachineName {
-    /// Suggestions from what the system says.
     pub(crate) fn new(name: &str) -> Self {
         let name = name.trim().trim_end_matches('.').to_ascii_lowercase();
         let (computer, domain) = name.split_once('.').unwrap_or((&name, ""));

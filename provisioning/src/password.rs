@@ -1,31 +1,31 @@
-//! Passwords on their way from an answer to the verifier.
+//! A wrapper for the cleartext passwords in setup answers.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A password. Not shown by `Debug`.
+/// A password that `Debug` does not reveal.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Password(String);
 
 impl Password {
-    /// Takes a password as it is.
+    /// Wraps a password without validating it.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// A random password.
+    /// Generates a random password.
     pub fn generate() -> Self {
         Self(posthouse_auth::generate_password())
     }
 
-    /// The password itself.
+    /// Returns the cleartext password.
     pub fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Why it is not taken, if so.
+    /// Returns the reason why the password is unacceptable, if there is one.
     pub fn problem(&self) -> Option<&'static str> {
         posthouse_auth::password_problem(&self.0, &[])
     }

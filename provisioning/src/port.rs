@@ -1,4 +1,5 @@
-//! Why a service cannot listen: who has its port, as far as this user may see, and what to do about it.
+//! Diagnoses why a listener cannot bind: which process owns the port, as far as this user can see,
+//! and how to fix it.
 
 use std::{
     fs,
@@ -8,19 +9,20 @@ use std::{
 
 use nix::unistd::{Uid, User};
 
-/// Why a service cannot listen on an address.
+/// The reason why a service cannot listen on an address, with a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PortProblem {
-    /// What is in the way: `exim4 (process 812) listens there`.
+    /// The cause, such as `exim4 (process 812) listens there`.
     pub reason: String,
-    /// What to do.
+    /// The corrective action.
     pub remedy: String,
-    /// Whether it can end while the program runs: a port becomes free, an address appears.
+    /// Whether the condition can clear while the server runs, because the port is released or the
+    /// address is assigned.
     pub passing: bool,
 }
 
 impl PortProblem {
-    /// What the system's refusal to listen on `address` means.
+    /// Interprets the error from binding to `address`.
     pub fn of(address: SocketAddr, error: &Error) -> Self {
         let (reason, remedy) = match error.kind() {
             ErrorKind::AddrInUse => (
@@ -45,7 +47,7 @@ impl PortProblem {
     }
 }
 
-/// Who listens where `address` is wanted.
+/// Describes the owner of the socket that conflicts with `address`.
 fn holder(address: SocketAddr) -> String {
     let tables = ["tcp", "tcp6"].map(|name| fs::read_to_string(format!("/proc/self/net/{name}")));
     let found = tables.iter().flatten().flat_map(|table| table.lines()).find_map(|line| {
@@ -56,14 +58,14 @@ fn holder(address: SocketAddr) -> String {
     if let Some((process, name)) = process_with(socket.inode) {
         return format!("{name} (process {process})");
     }
-    // processes of others are hidden from the service, their sockets are not
+    // The service cannot see other users' processes, but it can see their sockets.
     match User::from_uid(Uid::from_raw(socket.user)) {
         Ok(Some(user)) => format!("a program of the user {}", user.name),
         _ => format!("a program of the user {}", socket.user),
     }
 }
 
-/// A socket that listens, as the kernel lists it.
+/// A listening socket in the kernel's socket table.
 #[derive(Debug, PartialEq, Eq)]
 struct Listening {
     address: SocketAddr,
@@ -72,7 +74,7 @@ struct Listening {
 }
 
 impl Listening {
-    /// Reads a line of `/proc/net/tcp` or `tcp6`; nothing if it does not listen.
+    /// Parses a line of `/proc/net/tcp` or `tcp6`. Returns `None` unless the socket is listening.
     fn parse(line: &str) -> Option<Self> {
         const LISTEN: &str = "0A";
         let fields: Vec<&str> = line.split_whitespace().collect();
@@ -80,7 +82,7 @@ impl Listening {
             return None;
         }
         let (address, port) = fields.get(1)?.split_once(':')?;
-        // words of 32 bits, each in the order of this machine
+        // The address consists of 32-bit words, each in native byte order.
         let words = address.as_bytes().chunks(8).map(|word| {
             let word = u32::from_str_radix(std::str::from_utf8(word).ok()?, 16).ok()?;
             Some(word.to_ne_bytes())
@@ -104,7 +106,8 @@ impl Listening {
     }
 }
 
-/// The process that has a socket open, and its name; only those of this user are seen, or all by root.
+/// Returns the id and name of the process that has a socket open. Only root can see other users'
+/// processes.
 fn process_with(inode: u64) -> Option<(u32, String)> {
     let wanted = format!("socket:[{inode}]");
     fs::read_dir("/proc").ok()?.flatten().find_map(|entry| {
@@ -150,7 +153,7 @@ mod tests {
                 "   3: 0000000000000000FFFF00000100007F:0019 00000000000000000000000000000000:0000 0A 00000000:00000000 00:00000000 00000000   104        0 9113 1 0",
                 Some("127.0.0.1:25"),
             ),
-            // a connection, and the line above them all
+            // An established connection and the header line are ignored.
             (
                 "   4: 0100007F:0019 0100007F:C350 01 00000000:00000000 00:00000000 00000000   104        0 9113 1 0",
                 None,

@@ -1,4 +1,5 @@
-//! Set-up in a terminal: questions, one a line, that work over a serial line too.
+//! Interactive setup in a terminal. The prompts are line-based, so they also work on a serial
+//! console.
 
 mod directory;
 
@@ -9,17 +10,17 @@ use crate::{
     machine_name::MachineName,
 };
 
-/// Where questions go and answers come from.
+/// The input and output of interactive setup.
 pub trait Console {
-    /// Writes a line.
     fn say(&mut self, line: &str) -> io::Result<()>;
-    /// Asks and returns the answer without the line end; `None` when the input ended.
+    /// Displays a prompt and returns the reply without its line ending, or `None` at the end of
+    /// input.
     fn ask(&mut self, question: &str) -> io::Result<Option<String>>;
-    /// Asks without showing what is typed.
+    /// Prompts without echoing the input.
     fn ask_secret(&mut self, question: &str) -> io::Result<Option<String>>;
 }
 
-/// The terminal that the program was started in.
+/// The process's controlling terminal.
 pub struct Terminal;
 
 impl Console for Terminal {
@@ -43,21 +44,20 @@ impl Console for Terminal {
     }
 }
 
-/// The input ended or the administrator gave up; nothing was changed.
+/// The input ended or the administrator cancelled setup. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Aborted {
-    /// End of input.
     #[error("set-up was aborted; nothing was changed")]
     EndOfInput,
-    /// The terminal failed.
     #[error("the terminal failed: {0}")]
     Io(#[from] io::Error),
 }
 
-/// Looks whether the directory of these answers can be joined: [`crate::look_at_directory`].
+/// A callback that checks whether the directory in the answers can be joined; see
+/// [`crate::probe_directory`].
 pub type Look<'a> = &'a dyn Fn(&Answers) -> Result<(), Obstacle>;
 
-/// Asks everything. `machine`: what the system calls this machine.
+/// Prompts for all answers. `machine` is the system's host name.
 pub fn ask(console: &mut dyn Console, machine: &str, look: Look<'_>) -> Result<Answers, Aborted> {
     console.say("Posthouse set-up. Ctrl-C aborts; nothing is changed before the last question.")?;
     let machine = MachineName::new(machine);
@@ -99,7 +99,7 @@ fn ask_domain(
     if yes(console, "Set up like this?", true)? { Ok(answers) } else { Err(Aborted::EndOfInput) }
 }
 
-/// Asks for the host name, with an example where the machine has no full name.
+/// Prompts for the host name, and shows an example if the machine has no fully qualified name.
 fn host(console: &mut dyn Console, machine: &MachineName) -> Result<String, Aborted> {
     let mut text = "Host name of this node".to_owned();
     if machine.host.is_empty() {
@@ -138,7 +138,7 @@ fn links(console: &mut dyn Console) -> Result<Vec<String>, Aborted> {
     loop {
         let text = "Addresses (host:port) where other nodes reach this one (empty: found out)";
         let links = listed(&question(console, text, "")?);
-        // any code is wrong here: only the addresses are looked at
+        // The placeholder code is invalid, but only errors in the addresses are examined.
         let probe =
             Answers { join: Some(Password::default()), links: links.clone(), ..Answers::default() };
         match probe.problems().into_iter().find(|problem| problem.field.starts_with("links")) {
@@ -148,12 +148,12 @@ fn links(console: &mut dyn Console) -> Result<Vec<String>, Aborted> {
     }
 }
 
-/// What is separated by commas.
+/// Splits a comma-separated list.
 fn listed(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
-/// Shows checks; false if one failed.
+/// Prints the check results. Returns false if any check failed.
 pub fn show_checks(console: &mut dyn Console, checks: &[Check]) -> io::Result<bool> {
     for check in checks {
         let mark = match check.outcome {
@@ -187,7 +187,7 @@ fn choose_door(console: &mut dyn Console) -> Result<Door, Aborted> {
     }
 }
 
-/// Asks until the answer has no problem under `name`.
+/// Prompts until the reply passes the validation of the field `name`.
 fn field(
     console: &mut dyn Console,
     text: &str,

@@ -1,5 +1,5 @@
-//! The set-up pages' API: opened by the one-time code that only the console shows, for one
-//! browser at a time, and closed for good once the node is set up.
+//! The API of the web-based setup. It requires the one-time code that only the console shows,
+//! admits one browser at a time, and is closed permanently once the node is set up.
 
 mod door;
 mod restore;
@@ -30,31 +30,31 @@ use types::{
     LookRequest, SetupRequest, StateAnswer,
 };
 
-/// Largest request body in bytes.
+/// The maximum size of a request body, in bytes.
 const MAX_BODY: usize = 256 * 1024;
 const COOKIE: &str = "__Host-posthouse-setup";
 
-/// What the set-up pages need.
+/// The shared state of the web-based setup.
 pub struct WebSetup {
     door: Door,
     checker: Checker,
     opener: Arc<dyn Opener>,
     joiner: OnceLock<Arc<dyn Joiner>>,
     restorer: OnceLock<Arc<dyn Restorer>>,
-    /// The backup that is being restored.
+    /// The backup upload that is being restored.
     coming: tokio::sync::Mutex<Option<restore::Coming>>,
-    /// The restore point that is being fetched.
+    /// The progress of a restore from a restore point.
     fetching: tokio::sync::watch::Sender<Fetching>,
     version: &'static str,
     suggested_host: String,
     done: watch::Sender<Option<String>>,
     applying: Arc<tokio::sync::Mutex<()>>,
-    /// What is being done while it is applied.
+    /// The current stage while the answers are being applied.
     progress: parking_lot::Mutex<&'static str>,
 }
 
 impl WebSetup {
-    /// Set-up pages that open with `code`.
+    /// Creates a setup that is unlocked by `code`.
     pub fn new(
         code: String,
         checker: Checker,
@@ -79,17 +79,17 @@ impl WebSetup {
         })
     }
 
-    /// Opens the *join a cluster* door. Only the first one counts.
+    /// Enables joining a cluster. Only the first call has an effect.
     pub fn join_by(&self, joiner: Arc<dyn Joiner>) {
         let _ = self.joiner.set(joiner);
     }
 
-    /// Opens the *restore a backup* door. Only the first one counts.
+    /// Enables restoring a backup. Only the first call has an effect.
     pub fn restore_by(&self, restorer: Arc<dyn Restorer>) {
         let _ = self.restorer.set(restorer);
     }
 
-    /// A new one-time code: 12 characters, 59 bits, easy to type.
+    /// Generates a one-time code that is easy to type: 12 characters, with 59 bits of entropy.
     pub fn generate_code() -> String {
         use rand::Rng;
         const ALPHABET: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
@@ -100,7 +100,7 @@ impl WebSetup {
         format!("{}-{}-{}", group(), group(), group())
     }
 
-    /// Returns when the node is set up: the host name that clients use.
+    /// Waits until the node is set up, and returns the host name that clients use.
     pub async fn finished(&self) -> String {
         let mut done = self.done.subscribe();
         match done.wait_for(Option::is_some).await {
@@ -111,7 +111,7 @@ impl WebSetup {
     }
 }
 
-/// The API under `/api/v1/setup`.
+/// Returns the routes under `/api/v1/setup`.
 pub fn router(setup: Arc<WebSetup>) -> Router {
     Router::new()
         .route("/api/v1/setup", get(state))
@@ -130,7 +130,7 @@ pub fn router(setup: Arc<WebSetup>) -> Router {
 
 type Shared = State<Arc<WebSetup>>;
 
-/// A refusal as the pages show it (RFC 9457).
+/// An error response in the problem details format (RFC 9457).
 #[derive(Debug, Serialize)]
 struct Refusal {
     status: u16,
@@ -161,7 +161,7 @@ fn cookie(headers: &HeaderMap) -> Option<&str> {
     all.split(';').find_map(|pair| pair.trim().strip_prefix(COOKIE)?.strip_prefix('='))
 }
 
-/// Other sites cannot make a browser send this header.
+/// Requires a custom header, which other sites cannot make a browser send.
 fn from_our_pages(headers: &HeaderMap) -> Result<(), Refusal> {
     if headers.get("x-posthouse-request").is_none() {
         return Err(Refusal::new(
@@ -174,7 +174,8 @@ fn from_our_pages(headers: &HeaderMap) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Only the browser that gave the code may go on, and only from our own pages: other sites cannot set the header.
+/// Allows only requests from the browser that submitted the code. They must also carry the CSRF
+/// header, which other sites cannot set.
 fn admit(setup: &WebSetup, headers: &HeaderMap) -> Result<(), Refusal> {
     if setup.done.borrow().is_some() {
         return Err(closed());
@@ -292,7 +293,7 @@ async fn apply_answers(
         return Err(Refusal::new(StatusCode::CONFLICT, "in_use", "set-up is running already", ""));
     };
     let answers = request.into_answers();
-    // by itself, so that a browser that is closed meanwhile does not cut it in half
+    // The work runs in its own task, so that closing the browser does not cancel it halfway.
     let work = tokio::spawn(async move {
         let _applying = applying;
         let tell = |stage| *setup.progress.lock() = stage;
@@ -309,7 +310,8 @@ async fn apply_answers(
     work.await.map_err(broken)?
 }
 
-/// Whether a directory can be joined as the form says. Makes nothing, and sends the password to nobody who is not trusted.
+/// Checks whether a directory can be joined with the submitted values. It creates nothing, and
+/// never sends the password to an untrusted server.
 async fn directory_look(
     State(setup): Shared,
     headers: HeaderMap,
@@ -330,7 +332,7 @@ fn hindered(obstacle: &Obstacle) -> Refusal {
     refusal
 }
 
-/// Whether a code is one, without asking anybody.
+/// Validates an invitation code without contacting the cluster.
 async fn join_code(
     State(setup): Shared,
     headers: HeaderMap,

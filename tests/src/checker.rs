@@ -1,8 +1,10 @@
-//! Judges a history: what was acknowledged is there once, numbers never go back, nobody reads what is older than what
-//! somebody was told before.
+//! Checks a history of client operations. Every acknowledged message must exist exactly once, UIDs
+//! and counters must never decrease, and no read may return a state older than one that a client
+//! has already observed.
 //!
-//! The checks believe the clients' times only as far as a monotonic clock goes: an operation takes effect at one
-//! instant between its begin and its end, or, with an unknown outcome, at any time after its begin or never.
+//! The checks assume only that the clients' timestamps come from one monotonic clock. An operation
+//! takes effect at one instant between its start and its end. An operation with an unknown outcome
+//! takes effect at any time after its start, or never.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -15,59 +17,60 @@ pub mod register;
 #[cfg(test)]
 mod tests;
 
-/// Something that must never happen.
+/// A violation of a consistency guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Which promise was broken.
+    /// The guarantee that was violated.
     pub kind: Kind,
-    /// What happened, for a person.
+    /// A human-readable description.
     pub text: String,
 }
 
-/// Promises.
+/// The kinds of violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// An acknowledged message is gone.
+    /// An acknowledged message is missing.
     Lost,
-    /// A message is there more than once.
+    /// A message exists more than once.
     Duplicated,
-    /// A message that nobody sent, or whose content is not what was sent.
+    /// A message was never sent, or its content differs from what was sent.
     Phantom,
-    /// UID given twice, or UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ going back, or appended messages out of order.
+    /// A UID was assigned twice, UIDNEXT or HIGHESTMODSEQ decreased, UIDVALIDITY changed, or
+    /// appended messages are out of order.
     Uid,
-    /// A reader missed what was appended or seen by somebody before it began to read.
+    /// A read missed a message that had been appended or observed before the read started.
     Stale,
-    /// An expunged message came back.
+    /// An expunged message reappeared.
     Resurrected,
     /// A register had a value that no order of the writes explains.
     Linearizability,
-    /// A node showed an older value of a register after a newer one.
+    /// A node returned an older value of a register after a newer one.
     Monotonicity,
-    /// An event that is lost, or that has not exactly one invitation; an invitation without its event.
+    /// An event is lost or does not have exactly one invitation, or an invitation has no event.
     Meeting,
 }
 
-/// What was counted and found.
+/// The statistics and violations of a checked history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Verdict {
-    /// Operations in the history.
+    /// The number of operations in the history.
     pub operations: u64,
-    /// Messages acknowledged.
+    /// The number of acknowledged messages.
     pub acknowledged: u64,
-    /// Messages without a known outcome, and how many of them are there.
+    /// The number of messages with an unknown outcome, and how many of them were delivered.
     pub unknown: (u64, u64),
-    /// Messages refused with a temporary error, and how many of them are there nevertheless: allowed, but a sender will
-    /// send them again.
+    /// The number of messages rejected with a temporary error, and how many of them were delivered
+    /// anyway. This is allowed, but the sender will retry them.
     pub refused: (u64, u64),
-    /// Operations that ended with a temporary, a permanent and without an answer.
+    /// The numbers of operations that ended with a temporary error, with a permanent error and
+    /// without a response.
     pub errors: (u64, u64, u64),
-    /// Register operations that were judged, and registers.
+    /// The numbers of checked register operations and of registers.
     pub registers: (u64, u64),
-    /// Events with a guest that were acknowledged.
+    /// The number of acknowledged events with an attendee.
     #[serde(default)]
     pub meetings: u64,
-    /// Broken promises.
     pub violations: Vec<Violation>,
 }
 
@@ -76,14 +79,14 @@ impl Verdict {
         self.violations.push(Violation { kind, text });
     }
 
-    /// How many broken promises of a kind.
+    /// Returns the number of violations of one kind.
     pub fn count(&self, kind: Kind) -> usize {
         self.violations.iter().filter(|violation| violation.kind == kind).count()
     }
 }
 
-/// Judges a history. `last` has the mailboxes as they are in the end, whole, and after everything was mended;
-/// `damaged` has the Message-IDs whose content was not what was sent.
+/// Checks a history. `last` holds the complete final state of the mailboxes after all faults were
+/// healed. `damaged` lists the Message-IDs whose content differs from what was sent.
 pub fn judge(history: &[Record], last: &BTreeMap<String, View>, damaged: &[String]) -> Verdict {
     let mut verdict = Verdict { operations: history.len() as u64, ..Verdict::default() };
     for record in history {
@@ -107,7 +110,8 @@ pub fn judge(history: &[Record], last: &BTreeMap<String, View>, damaged: &[Strin
     verdict
 }
 
-/// What was tried to expunge: `(mailbox, uid)` to the end of the acknowledged operation, none if its outcome is not known.
+/// The attempted expunges. Maps `(mailbox, uid)` to the end time of the acknowledged operation, or
+/// to `None` if it was not acknowledged.
 struct Expunges(HashMap<(String, u32), Option<u64>>);
 
 impl Expunges {
@@ -131,7 +135,7 @@ fn sent(op: &Op) -> Option<(&str, &str)> {
     }
 }
 
-/// Everything that was listed anywhere, at any time: Message-IDs to the UIDs that they had.
+/// Maps each mailbox and Message-ID to all UIDs under which any listing showed the message.
 fn seen(
     history: &[Record],
     last: &BTreeMap<String, View>,
@@ -204,7 +208,7 @@ fn messages(
     }
 }
 
-/// A state of a mailbox with the time in which it was looked at.
+/// The start time, end time and result of one listing of a mailbox.
 type Look<'a> = (u64, u64, &'a View);
 
 fn looks<'a>(mailbox: &str, history: &'a [Record]) -> Vec<Look<'a>> {
@@ -219,7 +223,8 @@ fn looks<'a>(mailbox: &str, history: &'a [Record]) -> Vec<Look<'a>> {
         .collect()
 }
 
-/// The greatest value that was known before each look began, by what `value` takes from the looks that had ended by then.
+/// Checks that `value` of each observation is at least the greatest value among the observations
+/// that ended before it started.
 fn never_back<T: Copy + Ord + std::fmt::Display>(
     looks: &[Look<'_>],
     name: &str,
@@ -282,7 +287,8 @@ fn numbers(mailbox: &str, history: &[Record], last: &View, verdict: &mut Verdict
     in_order(mailbox, &appended, &looks, verdict);
 }
 
-/// What was appended after something else, or after somebody saw UIDNEXT, has a UID not below.
+/// Checks that each appended message has a UID above those of earlier appends, and not below any
+/// UIDNEXT observed earlier.
 fn in_order(
     mailbox: &str,
     appended: &[(u64, u64, u32)],
@@ -307,12 +313,14 @@ fn in_order(
     }
 }
 
-/// Nobody misses what was known to be there before, nor sees what was expunged before.
+/// Checks that no read misses a message that was already known to exist, or returns one that was
+/// already expunged.
 fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut Verdict) {
-    // What each client has seen so far of the mailbox: it asks for the new part only.
+    // Readers only fetch new UIDs, so the messages that each client has seen are accumulated here.
     let mut known: HashMap<u32, BTreeSet<&str>> = HashMap::new();
-    // What was appended is there when it is acknowledged. What came by SMTP may wait in the spool of another store
-    // first, but once somebody has seen it, it is there for everybody.
+    // An appended message is visible once it is acknowledged. A message received by SMTP may first
+    // wait in the spool of another store, but once any client has seen it, it must be visible to
+    // all.
     let mut known_since: HashMap<&str, u64> = HashMap::new();
     for record in history {
         match (&record.op, &record.outcome) {
@@ -332,7 +340,7 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
     let mut acknowledged: Vec<(u64, &str)> =
         known_since.into_iter().map(|(id, since)| (since, id)).collect();
     acknowledged.sort_unstable();
-    // A message that was expunged, or perhaps was, need not be seen.
+    // A message that was or may have been expunged does not have to be visible.
     let mut gone: BTreeSet<&str> = BTreeSet::new();
     let expunged = |uid: u32| expunges.0.contains_key(&(mailbox.to_owned(), uid));
     for record in history {
@@ -372,7 +380,7 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
                     (record.begin - end) / 1000
                 );
                 verdict.break_promise(Kind::Stale, text);
-                // once is enough
+                // Each missed message is reported only once per client.
                 seen.insert(id);
             }
         }

@@ -1,4 +1,5 @@
-//! Programs that people use, run by a user of a directory who has a ticket: each signs on for real and does its work.
+//! Runs real clients as a directory user who has a Kerberos ticket. Each client authenticates and
+//! performs its usual task.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,25 +14,25 @@ use crate::{node::TestNode, wire::Smtp};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Everything that a program printed.
+/// Returns the standard output of a process followed by its standard error.
 pub fn text(output: &Output) -> String {
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     format!("{out}{err}")
 }
 
-/// Runs a program with `input` on its stdin and returns what it printed.
+/// Runs a program with `input` on its standard input and returns its output.
 pub async fn printed(command: &mut Command, input: &str) -> Result<String> {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut child = command.spawn().with_context(|| format!("{command:?}"))?;
     let mut stdin = child.stdin.take().context("no stdin")?;
-    // one that reads nothing may have ended
+    // A program that reads no input may already have exited.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
     let output = tokio::time::timeout(PATIENCE, child.wait_with_output());
     Ok(text(&output.await.with_context(|| format!("{command:?} does not end"))??))
 }
 
-/// Looks again and again until something is there.
+/// Polls `probe` until it returns a value or the timeout expires.
 pub async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> Result<T> {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -43,7 +44,7 @@ pub async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -
     }
 }
 
-/// Waits until a user of a directory is there.
+/// Waits until a user has been mapped from a directory source.
 pub async fn mapped(node: &TestNode, name: &str) -> Result<()> {
     let mapped = async || {
         let users = node.json(["user", "list", name]).ok()?;
@@ -52,22 +53,23 @@ pub async fn mapped(node: &TestNode, name: &str) -> Result<()> {
     wait_for(&format!("mapping of {name}"), mapped).await.with_context(|| node.log())
 }
 
-/// Who uses the programs. The node must listen on the well-known ports of `host`.
+/// The user who runs the clients. The node must listen on the well-known ports of `host`.
 pub struct Person<'a> {
-    /// Where the mailbox is.
+    /// The node that serves the mailbox.
     pub node: &'a TestNode,
-    /// Host name of the node, as tickets have it.
+    /// The node's host name as it appears in service tickets.
     pub host: &'a str,
-    /// Login name; the address is this at `example.test`.
+    /// The login name, which is also the local part of the user's address at `example.test`.
     pub name: &'a str,
-    /// Kerberos realm.
+    /// The Kerberos realm.
     pub realm: &'a str,
-    /// `KRB5CCNAME`.
+    /// The value of `KRB5CCNAME`.
     pub ccache: &'a str,
 }
 
 impl Person<'_> {
-    /// A program that finds the ticket, the authority of the node, and no settings of whoever runs the tests.
+    /// Prepares a command that uses the user's ticket and the node's CA, and ignores the
+    /// configuration of the account that runs the tests.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.env("KRB5CCNAME", self.ccache).env("LDAPTLS_CACERT", self.node.ca());
@@ -87,7 +89,8 @@ impl Person<'_> {
         Ok(path)
     }
 
-    /// curl on a mailbox: by ticket, or by password if there is one.
+    /// Runs curl on a mailbox URL. It authenticates with the password if one is given, and with the
+    /// ticket otherwise.
     async fn curl(&self, url: &str, password: Option<&str>) -> Result<String> {
         let (mechanism, user) = match password {
             None => ("AUTH=GSSAPI", format!("{}@{}:", self.name, self.realm)),
@@ -98,8 +101,9 @@ impl Person<'_> {
         printed(&mut curl, "").await
     }
 
-    /// imtest and its sisters. In clear: under TLS they bind to the channel by tls-unique, which TLS 1.3 no longer has. No SASL
-    /// layer (-l 0): with GSS-SPNEGO Cyrus would take one without asking the server.
+    /// Runs imtest or a related Cyrus test client. The connection is cleartext, because under TLS
+    /// these clients use the tls-unique channel binding, which TLS 1.3 lacks. `-l 0` disables the
+    /// SASL security layer, which Cyrus would use with GSS-SPNEGO without negotiating it.
     async fn cyrus(&self, program: &str, port: &str, quit: &str) -> Result<()> {
         for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
             let mut test = self.command(&format!("/usr/lib/cyrus/bin/{program}"));
@@ -112,7 +116,7 @@ impl Person<'_> {
         Ok(())
     }
 
-    /// Gets mail, and reads it by curl, imtest and mbsync.
+    /// Delivers a message and reads it with curl, imtest and mbsync.
     pub async fn reads_mail(&self, password: &str) -> Result<()> {
         let (host, name) = (self.host, self.name);
         let reply = Smtp::connect(self.node.port("smtp"))?.deliver(
@@ -143,14 +147,15 @@ impl Person<'_> {
         Ok(())
     }
 
-    /// Reads the same mail by POP3, with curl and pop3test.
+    /// Reads the message of `check_imap` over POP3, with curl and pop3test.
     pub async fn pops_mail(&self) -> Result<()> {
         let said = self.curl(&format!("pop3s://{}/1", self.host), None).await?;
         ensure!(said.contains("hello there"), "curl: {said}\n{}", self.node.log());
         self.cyrus("pop3test", "110", "QUIT\r\n").await
     }
 
-    /// Sends mail as oneself and as nobody else, by msmtp and smtptest.
+    /// Submits mail with msmtp, authenticates with smtptest, and checks that a forged sender is
+    /// rejected.
     pub async fn sends_mail(&self) -> Result<()> {
         let (host, name) = (self.host, self.name);
         let config = format!(
@@ -172,7 +177,8 @@ impl Person<'_> {
         Ok(())
     }
 
-    /// What ldapsearch finds in the address book. Under TLS without a second layer: with GSS-SPNEGO Cyrus would take one without asking.
+    /// Searches the address book with ldapsearch over TLS. The SASL security layer is disabled,
+    /// because Cyrus SASL would use one with GSS-SPNEGO without negotiating it.
     pub async fn finds(
         &self,
         mechanism: &str,
@@ -186,7 +192,7 @@ impl Person<'_> {
         printed(&mut search, "").await
     }
 
-    /// Opens the pages with `curl --negotiate`; the session's cookie is in the file that comes back.
+    /// Logs in to the web UI with `curl --negotiate`, and returns the path of the cookie jar.
     pub async fn opens_pages(&self) -> Result<PathBuf> {
         let url = format!("https://{}/api/v1/session/negotiate", self.host);
         let jar = self.node.scratch().join("cookies");
@@ -199,7 +205,7 @@ impl Person<'_> {
         Ok(jar)
     }
 
-    /// What the pages' API answers in the session of this cookie.
+    /// Sends an API request with the session cookie in `jar`, and returns the status and body.
     pub async fn asks(
         &self,
         jar: &Path,
@@ -219,11 +225,12 @@ impl Person<'_> {
         Ok((status.to_owned(), text.to_owned()))
     }
 
-    /// The same in a browser.
+    /// Logs in to the web UI with Chromium, using the ticket.
     pub async fn browses(&self) -> Result<()> {
         let profile = self.node.scratch().join("chromium");
         std::fs::create_dir_all(&profile)?;
-        // Without this the first Negotiate challenge of a fresh profile fails: the library is loaded by it.
+        // Without this setting, the first Negotiate challenge of a new profile fails, because that
+        // challenge is what loads the GSSAPI library.
         let state = r#"{"net":{"received_http_auth_negotiate_headers":true}}"#;
         std::fs::write(profile.join("Local State"), state)?;
         let mut chromium = self.command("chromium");

@@ -1,4 +1,5 @@
-//! A cluster of real nodes: processes that joined each other by code, with a relay on every link between them.
+//! A test cluster of real node processes that join by invite code, with a fault-injecting proxy on
+//! every link between them.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener},
@@ -18,63 +19,65 @@ use crate::{
 
 mod mail;
 
-/// Where nodes listen for each other.
+/// The port on which nodes connect to each other.
 const NODES_PORT: u16 = 4041;
-/// Where they do behind a relay on loopback, which has the port above.
+/// The port on which a node really listens on loopback, where its proxy occupies `NODES_PORT`.
 const HIDDEN_PORT: u16 = 4042;
 
-/// Longest wait for a cluster to become whole.
+/// The timeout for a cluster to become healthy.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How to start a cluster.
+/// The options for starting a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterOptions {
-    /// Site of each node; as many as there are nodes.
+    /// The site of each node. The length determines the number of nodes.
     pub sites: Vec<String>,
-    /// A network namespace for each node instead of loopback (needs root).
+    /// Whether each node runs in its own network namespace instead of on loopback. Requires root.
     pub namespaces: bool,
-    /// Where each node keeps its data; temporary folders if left out.
+    /// The data directory of each node. Defaults to temporary directories.
     pub data: Vec<PathBuf>,
-    /// Environment of all nodes.
+    /// The environment variables of all nodes.
     pub environment: Vec<(String, String)>,
-    /// Put before the program of each node; none if left out.
+    /// The command prefix of each node. Defaults to none.
     pub wrappers: Vec<Vec<String>>,
-    /// Text to append to the answers of the first node.
+    /// Text to append to the first node's answers file.
     pub more_answers: String,
-    /// Lines to begin `node.toml` of all nodes with.
+    /// Lines to prepend to the `node.toml` of every node.
     pub more_node_toml: String,
 }
 
 impl ClusterOptions {
-    /// So many nodes in one site.
+    /// Returns the options for `count` nodes in one site.
     pub fn nodes(count: usize) -> Self {
         Self { sites: vec!["main".to_owned(); count], ..Self::default() }
     }
 }
 
-/// Nodes, numbered from 1 as they joined, with links that can be made bad.
+/// A cluster whose links can be degraded. Nodes are numbered from 1 in the order in which they
+/// joined.
 pub struct TestCluster {
     nodes: Vec<TestNode>,
     options: ClusterOptions,
-    /// Links between nodes, by their numbers.
+    /// The proxy for the links between nodes, which it identifies by their numbers.
     pub relay: Relay,
-    /// The namespaces, if there are any.
+    /// The network namespaces, if they are enabled.
     pub hosts: Option<Hosts>,
     pids: Pids,
     loopback: [u8; 2],
-    /// Nodes that have relays in front of them.
+    /// The number of nodes whose proxies have been started.
     connected: usize,
     /// Holds the port from which `loopback` is derived, so that no other cluster gets the same addresses.
     _reservation: TcpListener,
 }
 
 impl TestCluster {
-    /// `count` nodes in one site, joined one after the other and whole.
+    /// Starts `count` nodes in one site, joins them sequentially and waits until the cluster is
+    /// healthy.
     pub fn start(count: usize) -> Result<Self> {
         Self::with(ClusterOptions::nodes(count))
     }
 
-    /// A cluster as `options` say, whole.
+    /// Starts a cluster with `options` and waits until it is healthy.
     pub fn with(options: ClusterOptions) -> Result<Self> {
         // An ephemeral port is above 255, so the addresses are outside 127.0.0.0/16, which other tests use.
         let reservation = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -102,12 +105,12 @@ impl TestCluster {
         Ok(cluster)
     }
 
-    /// Host name of a node.
+    /// Returns the host name of a node.
     pub fn host(number: usize) -> String {
         format!("n{number}.example.test")
     }
 
-    /// Address of a node.
+    /// Returns the IP address of a node.
     fn ip(&self, number: usize) -> Ipv4Addr {
         match &self.hosts {
             Some(hosts) => hosts.ip(number),
@@ -115,7 +118,7 @@ impl TestCluster {
         }
     }
 
-    /// Invites a node and lets it join. The first one makes the domain.
+    /// Invites a new node and joins it to the cluster. The first node creates the domain.
     pub fn add(&mut self, site: &str) -> Result<usize> {
         let join = match self.nodes.iter().position(TestNode::is_running) {
             Some(member) => Some(self.invite(member + 1)?),
@@ -124,14 +127,14 @@ impl TestCluster {
         self.add_with(site, join)
     }
 
-    /// Makes a code.
+    /// Creates an invite code on node `member`.
     pub fn invite(&self, member: usize) -> Result<String> {
-        // a node that has just begun is not listed with its addresses yet
+        // The addresses of a node that has just started are not listed yet.
         let made = wait(PATIENCE, || self.node(member).json(["cluster", "invite"]))?;
         Ok(made["code"].as_str().context("no code")?.to_owned())
     }
 
-    /// Lets a node join with a code; without one it makes the domain.
+    /// Starts a node that joins with the code `join`. Without a code, the node creates the domain.
     pub fn add_with(&mut self, site: &str, join: Option<String>) -> Result<usize> {
         let number = self.nodes.len() + 1;
         let options = self.node_options(number, site, join)?;
@@ -145,7 +148,7 @@ impl TestCluster {
         Ok(number)
     }
 
-    /// How a node starts.
+    /// Returns the start options of a node.
     pub fn node_options(
         &self,
         number: usize,
@@ -181,7 +184,7 @@ impl TestCluster {
         })
     }
 
-    /// Puts relays in front of a node.
+    /// Starts the proxies for the links of a node.
     fn connect(&self, number: usize) -> Result<()> {
         let Some(hosts) = &self.hosts else {
             let listener = TcpListener::bind((self.ip(number), NODES_PORT))?;
@@ -213,39 +216,39 @@ impl TestCluster {
                 address.set_ip(ip.into());
             }
         }
-        // What it opened before anybody knew its process is taken for a stranger's: it has to open that anew.
+        // Connections that the node opened before its process id was known are unattributed.
+        // Resetting them makes the node reconnect.
         for other in 1..=self.nodes.len() {
             self.relay.reset_strangers(other);
         }
     }
 
-    /// How many nodes there are, running or not.
+    /// Returns the number of nodes, including stopped ones.
     pub fn count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// A node.
     pub fn node(&self, number: usize) -> &TestNode {
         &self.nodes[number - 1]
     }
 
-    /// A node, to change how it starts.
+    /// Returns a node mutably, for example to change its start options.
     pub fn node_mut(&mut self, number: usize) -> &mut TestNode {
         &mut self.nodes[number - 1]
     }
 
-    /// Numbers of the nodes that run.
+    /// Returns the numbers of the running nodes.
     pub fn running(&self) -> Vec<usize> {
         (1..=self.count()).filter(|number| self.node(*number).is_running()).collect()
     }
 
-    /// Kills a node as kill -9 does.
+    /// Kills a node with SIGKILL.
     pub fn kill(&mut self, number: usize) -> Result<()> {
         self.pids.set(number, 0);
         self.node_mut(number).kill().map(|_| ())
     }
 
-    /// Stops a node as systemd does, and waits.
+    /// Stops a node with SIGTERM, as systemd does, and waits for it to exit.
     pub fn stop(&mut self, number: usize) -> Result<()> {
         let status = self.node_mut(number).stop()?;
         self.pids.set(number, 0);
@@ -253,23 +256,24 @@ impl TestCluster {
         Ok(())
     }
 
-    /// Starts a node again.
+    /// Starts a stopped or killed node.
     pub fn restart(&mut self, number: usize) -> Result<()> {
         self.node_mut(number).launch().with_context(|| format!("node {number}"))?;
-        // The relay must know the process before it connects. Otherwise `started` would reset its connections, and the node
-        // would report that reset instead of the real state of its peers.
+        // The proxy must know the process before it connects. Otherwise `register_started` would
+        // reset its connections, and the node would report that reset instead of the real state of
+        // its peers.
         self.pids.set(number, self.node(number).pid());
         self.node_mut(number).wait_until_serving().with_context(|| format!("node {number}"))?;
         self.started(number);
         Ok(())
     }
 
-    /// Freezes a node's process, or lets it go on.
+    /// Suspends or resumes a node's process.
     pub fn pause(&self, number: usize, paused: bool) -> Result<()> {
         self.node(number).send(if paused { Signal::SIGSTOP } else { Signal::SIGCONT })
     }
 
-    /// Cuts all links between `these` nodes and the others; nobody is told.
+    /// Silently drops all traffic between `these` nodes and the others.
     pub fn cut(&self, these: &[usize]) {
         for one in these {
             for other in (1..=self.count()).filter(|other| !these.contains(other)) {
@@ -278,18 +282,18 @@ impl TestCluster {
         }
     }
 
-    /// All links are good again, and packets arrive.
+    /// Removes all link faults and packet filters.
     pub fn heal(&self) -> Result<()> {
         self.relay.heal();
         self.hosts.as_ref().map_or(Ok(()), Hosts::heal)
     }
 
-    /// What a node says about the cluster.
+    /// Returns the cluster status as a node reports it.
     pub fn status(&self, number: usize) -> Result<Value> {
         self.node(number).json(["cluster", "status"])
     }
 
-    /// Who leads a store, or the domain group (0), as a node says.
+    /// Returns the leader of a store, or of the domain group (0), as node `number` reports it.
     pub fn leader(&self, number: usize, group: u64) -> Result<Option<usize>> {
         let status = self.status(number)?;
         let leader = if group == 0 {
@@ -302,7 +306,7 @@ impl TestCluster {
         Ok(leader.map(|leader| leader as usize))
     }
 
-    /// Waits until there is a leader, as node `number` says, that `wanted` accepts.
+    /// Waits until node `number` reports a leader that `wanted` accepts.
     pub fn wait_for_leader(
         &self,
         number: usize,
@@ -315,8 +319,8 @@ impl TestCluster {
         })
     }
 
-    /// Waits until all running nodes say that every group has its voters, that no membership change is unfinished, and that
-    /// every replica is complete.
+    /// Waits until all running nodes report that every group has its voters, that no membership
+    /// change is unfinished, and that every replica is complete.
     pub fn wait_until_whole(&self) -> Result<()> {
         for number in self.running() {
             wait(PATIENCE, || match self.missing(number)? {
@@ -328,8 +332,9 @@ impl TestCluster {
         Ok(())
     }
 
-    /// Waits until no message waits in a spool any more. What was deferred, or is held by a node that died, is tried again
-    /// now and then. What nobody has put off yet must go by itself, whatever the clocks said when it was accepted.
+    /// Waits until the queue is empty. Messages that were deferred, or are leased by a dead node,
+    /// are retried periodically. Messages that have not been deferred must be delivered unaided,
+    /// whatever the clocks showed when they were accepted.
     pub fn wait_until_delivered(&self) -> Result<()> {
         let asked = *self.running().first().context("no node runs")?;
         wait(PATIENCE, || {
@@ -347,7 +352,7 @@ impl TestCluster {
         })
     }
 
-    /// What is missing in the eyes of a node.
+    /// Returns the reasons why node `number` does not see a healthy cluster.
     fn missing(&self, number: usize) -> Result<Vec<String>> {
         let status = self.status(number)?;
         let running = self.running().len();
@@ -392,7 +397,7 @@ impl TestCluster {
         Ok(problems)
     }
 
-    /// The last lines of all nodes' logs.
+    /// Returns the last lines of every node's log.
     pub fn logs(&self) -> String {
         let last = |number: usize| {
             let log = self.node(number).log();
@@ -404,10 +409,10 @@ impl TestCluster {
     }
 }
 
-/// Hosts that are made so that more nodes can join.
+/// The number of namespaces that are created in advance, so that more nodes can join.
 const MOST_NODES: usize = 6;
 
-/// Tries until it works; the last error if it does not in time.
+/// Retries `attempt` until it succeeds. Returns the last error if the timeout expires.
 pub fn wait<T>(patience: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + patience;
     loop {

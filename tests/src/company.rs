@@ -1,4 +1,5 @@
-//! What people of a company notice of a node that their directory was mapped to: whether they get in, who gets a mail, whom they find.
+//! Checks what the users of a mapped directory observe on a node: whether they can log in, who
+//! receives a message, and whom they find in the address book.
 
 use std::{
     process::{Command, Stdio},
@@ -14,22 +15,24 @@ use crate::{
     wire::{Imap, Lines, Smtp},
 };
 
-/// What is promised for a change in the directory.
+/// The documented maximum delay until a change in the directory takes effect.
 pub const PROMISE: Duration = Duration::from_secs(60);
 
-/// Everything that is not as it should be: who mends something wants to know all of it, and a lab costs seconds.
+/// Collects failed checks instead of stopping at the first one, because a lab takes seconds to
+/// start and one run should report everything.
 #[derive(Debug, Default)]
 pub struct Wrong(Vec<String>);
 
 impl Wrong {
-    /// Remembers what is wrong, if it is.
+    /// Records a failure if `condition` is false.
     pub fn unless(&mut self, right: bool, what: impl FnOnce() -> String) {
         if !right {
             self.0.push(what());
         }
     }
 
-    /// Adds what another part found; one that could not be tried to its end is wrong, too.
+    /// Adds the failures of another part of the test. A part that returned an error also counts as
+    /// a failure.
     pub fn add(&mut self, part: Result<Self>) {
         match part {
             Ok(part) => self.0.extend(part.0),
@@ -37,7 +40,7 @@ impl Wrong {
         }
     }
 
-    /// Waits for what must hold after such a time.
+    /// Waits up to `time` for `holds` to return true, and records a failure otherwise.
     pub async fn within(
         &mut self,
         time: Duration,
@@ -55,19 +58,20 @@ impl Wrong {
         Ok(())
     }
 
-    /// Fails if anything was wrong.
+    /// Returns an error if any check failed.
     pub fn end(self) -> Result<()> {
         ensure!(self.0.is_empty(), "{}", self.0.join("\n"));
         Ok(())
     }
 }
 
-/// Changes of the directory are asked for more often than usual: a test waits for them.
+/// Makes the node poll the directory more often, because the test waits for changes.
 pub fn hurry(node: &TestNode) -> Result<()> {
     node.json(["setting", "set", "sources.interval_seconds", "5"]).map(drop)
 }
 
-/// Signs on by IMAP with a password; else the code of the refusal, as the guide lists it.
+/// Logs in to IMAP with a password. If the login fails, returns the failure code as the guide lists
+/// it.
 pub fn signs_on(node: &TestNode, name: &str, password: &str) -> Result<Result<Imap, String>> {
     let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca())?);
     imap.0.line()?;
@@ -79,14 +83,14 @@ pub fn signs_on(node: &TestNode, name: &str, password: &str) -> Result<Result<Im
     }
 }
 
-/// The code of the newest failure, as the guide lists it.
+/// Returns the code of the latest authentication failure, as the guide lists it.
 pub fn newest_refusal(node: &TestNode) -> Result<String> {
     let all = node.json(["auth", "explain", "last", "--limit", "1"])?;
     let one = &all.get("items").unwrap_or(&all)[0];
     Ok(one["codes"][0].as_str().with_context(|| format!("{all}"))?.to_owned())
 }
 
-/// Names of the mailboxes, and addresses elsewhere, that mail for an address goes to; in order.
+/// Returns the sorted mailbox addresses and external addresses to which an address resolves.
 pub fn recipients(node: &TestNode, address: &str) -> Result<Vec<String>> {
     let answer = node.json(["resolve", address])?;
     let targets = answer["targets"].as_array().with_context(|| format!("{answer}"))?;
@@ -98,12 +102,12 @@ pub fn recipients(node: &TestNode, address: &str) -> Result<Vec<String>> {
     Ok(names)
 }
 
-/// What a server elsewhere hears when it has mail for an address.
+/// Returns the reply to RCPT that an external server receives.
 pub fn offered(node: &TestNode, from: &str, to: &str) -> Result<String> {
     recipient(Smtp::connect(node.port("smtp"))?, from, to)
 }
 
-/// What a user hears who writes to an address.
+/// Returns the reply to RCPT that an authenticated user receives on submission.
 pub fn writes(
     node: &TestNode,
     (name, password): (&str, &str),
@@ -123,7 +127,8 @@ fn recipient(mut smtp: Smtp, from: &str, to: &str) -> Result<String> {
     smtp.command(&format!("RCPT TO:<{to}>"))
 }
 
-/// Values of an attribute of everybody in the address book whom a filter finds, in order; the local administrator searches.
+/// Searches the address book as the local administrator, and returns the sorted values of
+/// `attribute` in the matching entries.
 pub fn finds(node: &TestNode, filter: &str, attribute: &str) -> Result<Vec<String>> {
     let mut search = Command::new("ldapsearch");
     search.env("LDAPTLS_CACERT", node.ca()).env("LDAPRC", "none").stdin(Stdio::null());

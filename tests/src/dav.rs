@@ -1,4 +1,5 @@
-//! Calendars and contacts of a node, as a program with Basic and no help of ours sees them: each request is one of curl's.
+//! A CalDAV and CardDAV test client that is independent of the server's code. It sends each request
+//! with curl and Basic authentication.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,34 +11,34 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::node::{PASSWORD, TestNode};
 
-/// How long something may take that another node does.
+/// The timeout for work that another node performs.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Somebody's calendars on one node.
+/// A client for one user's calendars on one node.
 pub struct Dav {
     enter: Vec<String>,
     base: String,
     ca: PathBuf,
-    /// Name to sign on with; none is sent if it is empty.
+    /// The login name. If it is empty, no credentials are sent.
     pub user: String,
-    /// Account id.
+    /// The account id.
     pub id: String,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
-    /// HTTP status.
+    /// The HTTP status code.
     pub status: u16,
-    /// Its header lines.
+    /// The header lines.
     pub head: String,
-    /// ETag, if there is one.
+    /// The ETag, or an empty string.
     pub tag: String,
     /// The body.
     pub text: String,
 }
 
-/// An event as a program writes it.
+/// Builds an iCalendar object with one event.
 pub fn event(uid: &str, lines: &str) -> String {
     format!(
         "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//example.test//test//EN\r\nBEGIN:VEVENT\r\nUID:{uid}\r\n\
@@ -45,25 +46,27 @@ pub fn event(uid: &str, lines: &str) -> String {
     )
 }
 
-/// The date so many days from now, as iCalendar writes it: rooms are booked for the near future only.
+/// Returns the date `ahead` days from now in iCalendar format. Rooms can only be booked for the
+/// near future.
 pub fn day(ahead: u32) -> String {
     let printed =
         Command::new("date").args(["-u", "-d", &format!("+{ahead} days"), "+%Y%m%d"]).output();
     String::from_utf8_lossy(&printed.unwrap().stdout).trim().to_owned()
 }
 
-/// Asks who is signed on.
+/// The PROPFIND body that requests the current user's principal.
 pub(crate) const PRINCIPAL: &str =
     "<propfind xmlns='DAV:'><prop><current-user-principal/></prop></propfind>";
 
-/// The account id in the answer to that.
+/// Extracts the account id from the response to `PRINCIPAL_PROPFIND`.
 pub(crate) fn principal(answer: &str) -> Result<&str> {
     let id = answer.split("/dav/principals/").nth(1).and_then(|rest| rest.split('/').next());
     id.with_context(|| format!("no principal: {answer}"))
 }
 
 impl Dav {
-    /// Signs on by the first request, and finds the way as programs do. `enter`: what has to stand before a command, as for the node itself.
+    /// Authenticates with the first request and discovers the principal, as clients do.
+    /// `command_prefix` is prepended to each curl command, as it is for the node itself.
     pub fn new(node: &TestNode, enter: Vec<String>, user: &str) -> Result<Self> {
         let port = node.port("https").port();
         let mut dav = Self {
@@ -79,12 +82,12 @@ impl Dav {
         Ok(dav)
     }
 
-    /// Path of an object in the usual calendar.
+    /// Returns the path of an object in the default calendar.
     pub fn event_path(&self, name: &str) -> String {
         format!("/dav/cal/{}/calendar/{name}.ics", self.id)
     }
 
-    /// A request.
+    /// Sends a request.
     pub fn send(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Result<Answer> {
         let mut words = self.enter.clone();
         words.extend(["curl", "-sS", "-i", "--http1.1", "--max-time", "60"].map(str::to_owned));
@@ -125,7 +128,7 @@ impl Dav {
         })
     }
 
-    /// Stores an event in the usual calendar.
+    /// Stores an event in the default calendar.
     pub fn put(&self, name: &str, text: &str) -> Result<Answer> {
         let kind = ["Content-Type: text/calendar; charset=utf-8"];
         let stored = self.send("PUT", &self.event_path(name), &kind, text)?;
@@ -133,7 +136,8 @@ impl Dav {
         Ok(stored)
     }
 
-    /// Waits until an event of the usual calendar has all these parts, and returns it unfolded.
+    /// Waits until an event in the default calendar contains all of `parts`, and returns it
+    /// unfolded.
     pub fn wait_for(&self, name: &str, parts: &[&str]) -> Result<String> {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -149,7 +153,8 @@ impl Dav {
         }
     }
 
-    /// When somebody is busy between two days, as `20270104T090000Z/20270104T100000Z`.
+    /// Returns the busy periods of `attendee` between two dates, in the form
+    /// `20270104T090000Z/20270104T100000Z`.
     pub fn busy(&self, whose: &str, from: &str, to: &str) -> Result<Vec<String>> {
         let asked = format!(
             "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:x\r\nDTSTAMP:20260101T000000Z\r\n\
@@ -165,7 +170,7 @@ impl Dav {
         Ok(times.flat_map(|(_, times)| times.split(',')).map(str::to_owned).collect())
     }
 
-    /// The node's authority, for programs.
+    /// Returns the path of the node's CA certificate.
     pub fn ca(&self) -> &Path {
         &self.ca
     }

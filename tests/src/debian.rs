@@ -1,4 +1,5 @@
-//! A Debian 12 with systemd as a container, made from the packages that the appliance has. Needs root and no Docker.
+//! A Debian 12 container with systemd, built from the same packages as the appliance. It requires
+//! root but not Docker.
 
 use std::{
     ffi::OsStr,
@@ -18,10 +19,10 @@ use nix::{
 
 use crate::netns::Hosts;
 
-/// Longest wait for its start, and for its files if they must be made first.
+/// The timeout for the container to start, including the creation of its files.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A running Debian. Dropped: all of it goes.
+/// A running container. Dropping it stops and removes the container.
 pub struct Debian {
     process: Child,
     folder: tempfile::TempDir,
@@ -31,7 +32,8 @@ pub struct Debian {
 }
 
 impl Debian {
-    /// Starts one with a network of its own. The archive is that of the image: the first one on a machine makes it.
+    /// Starts a container in its own network namespace. It uses the base archive of the appliance
+    /// image, which the first start on a machine builds.
     pub fn start() -> Result<Self> {
         let base = base()?;
         let hosts = Hosts::new(1, 4041)?;
@@ -59,7 +61,8 @@ impl Debian {
                 self.pid = pid.trim().to_owned();
                 let state = self.run("systemctl", ["is-system-running"])?;
                 let state = String::from_utf8_lossy(&state.stdout).trim().to_owned();
-                // some units of a real machine have nothing to do here
+                // Some units that need real hardware cannot run in a container, so the degraded
+                // state is accepted.
                 if ["running", "degraded"].contains(&state.as_str()) {
                     return Ok(());
                 }
@@ -72,7 +75,7 @@ impl Debian {
         }
     }
 
-    /// Runs a command in it as root.
+    /// Runs a command in the container as root.
     pub fn run<I: AsRef<OsStr>>(
         &self,
         program: &str,
@@ -92,7 +95,7 @@ impl Debian {
         Ok(command.output()?)
     }
 
-    /// Runs a line of shell, and returns what it printed. An error if it fails.
+    /// Runs a shell command and returns its output. Returns an error if the command fails.
     pub fn shell(&self, line: &str) -> Result<String> {
         let output = self.run("sh", ["-c", line])?;
         let text = [output.stdout, output.stderr].concat();
@@ -101,17 +104,17 @@ impl Debian {
         Ok(text)
     }
 
-    /// A path of it, seen from outside.
+    /// Translates a path in the container to a path on the host.
     pub fn path(&self, path: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/root{path}", self.pid))
     }
 
-    /// Where others reach it.
+    /// Returns the container's IP address.
     pub fn ip(&self) -> Ipv4Addr {
         self.hosts.ip(1)
     }
 
-    /// What its systemd and its units have printed.
+    /// Returns the output of the container's systemd and units.
     pub fn log(&self) -> String {
         fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
     }
@@ -121,7 +124,8 @@ impl Drop for Debian {
     fn drop(&mut self) {
         let _ = killpg(Pid::from_raw(self.process.id() as i32), Signal::SIGKILL);
         let _ = self.process.wait();
-        // from the leaves up; its last processes may be ending
+        // The cgroups are removed depth first, with retries because the last processes may still be
+        // exiting.
         let remove = format!(
             "for _ in $(seq 50); do find {0} -depth -type d -exec rmdir {{}} + && break; sleep 0.1; done",
             self.group.display()
@@ -130,7 +134,8 @@ impl Drop for Debian {
     }
 }
 
-/// The archive of the image's packages. One that is being made for the image is waited for.
+/// Returns the archive of the image's packages. If an image build is creating it, waits for that
+/// build.
 fn base() -> Result<PathBuf> {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let make = r#"

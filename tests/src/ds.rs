@@ -1,5 +1,5 @@
-//! 389 Directory Server on this machine, as `dscreate` makes it: with its sample entries, its own access rules and 6,500 people. The
-//! work is done by `tests/lab/ds-up`.
+//! A lab with 389 Directory Server as `dscreate` sets it up, with its sample entries, its default
+//! access rules and 6,500 users. `tests/lab/ds-up` starts it.
 
 use std::{future::Future, ops::Deref, path::PathBuf};
 
@@ -8,30 +8,30 @@ use serde::Deserialize;
 
 use crate::holder::{self, Holder, feed};
 
-/// Names, addresses and files of a lab (its `lab.json`).
+/// The names, addresses and files of a lab, read from its `lab.json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct DsInfo {
-    /// Folder of the lab.
+    /// The lab's working directory.
     pub folder: PathBuf,
-    /// Host name of the directory.
+    /// The host name of the directory server.
     pub host: String,
-    /// Its address.
+    /// The IP address of the directory server.
     pub ip: String,
-    /// Address of the server under test, `mail.example.test`.
+    /// The IP address of the server under test, `mail.example.test`.
     pub mail_ip: String,
-    /// Suffix of the directory.
+    /// The suffix of the directory.
     pub base: String,
-    /// How many people it has.
+    /// The number of users in the directory.
     pub people: usize,
-    /// Password of `cn=Directory Manager`.
+    /// The password of `cn=Directory Manager`.
     pub manager_password: String,
-    /// Password of the accounts for reading.
+    /// The password of the read-only bind accounts.
     pub reader_password: String,
-    /// Certificate authority of the directory (PEM).
+    /// The directory's CA certificate (PEM).
     pub ca: PathBuf,
 }
 
-/// A running lab. Dropping it ends every process of it and removes its folder.
+/// A running lab. Dropping it stops all its processes and removes its working directory.
 #[derive(Debug)]
 pub struct DsLab {
     info: DsInfo,
@@ -46,21 +46,22 @@ impl Deref for DsLab {
     }
 }
 
-/// May do everything.
+/// The DN of the directory's superuser.
 pub const MANAGER: &str = "cn=Directory Manager";
 
 impl DsLab {
-    /// Distinguished name of an account for reading: `posthouse-read` is set up as the guide says, `half-read` lacks a limit.
+    /// Returns the DN of a read-only bind account. `posthouse-read` is set up as the guide
+    /// describes, and `half-read` lacks one of the limit settings.
     pub fn reader(&self, name: &str) -> String {
         format!("cn={name},ou=services,{}", self.base)
     }
 
-    /// Password of `dora`, `emil`, `frieda` or `locked`; nobody else has one.
+    /// Returns the password of `dora`, `emil`, `frieda` or `locked`. No other user has one.
     pub fn password(&self, uid: &str) -> String {
         format!("{}{}-Corp-2026", uid[..1].to_uppercase(), &uid[1..])
     }
 
-    /// Changes the directory by LDIF (`ldapmodify` syntax) as its manager.
+    /// Applies LDIF in `ldapmodify` syntax as the Directory Manager.
     pub async fn modify(&self, ldif: &str) -> Result<()> {
         let mut command = self.holder.exec("mail", "ldapmodify");
         command.args(["-x", "-H", &format!("ldap://{}", self.ip)]);
@@ -70,10 +71,11 @@ impl DsLab {
     }
 }
 
-/// Starts a lab and runs a test in it, on a runtime whose threads are all inside the lab's host.
+/// Starts a lab and runs a test on a runtime whose threads are all inside the lab's host.
 ///
 /// # Panics
-/// If the lab does not start or the test fails.
+///
+/// Panics if the lab does not start or the test fails.
 pub fn run<F, Fut>(test: F)
 where
     F: FnOnce(DsLab) -> Fut + Send + 'static,

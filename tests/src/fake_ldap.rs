@@ -1,4 +1,5 @@
-//! A directory that can be good, half up, slow, cut off or a liar. LDAPS on a free port of this host.
+//! A fake LDAP server that can behave correctly, be unavailable, hang, drop connections or return
+//! wrong results. It serves LDAPS on a free loopback port.
 
 use std::{
     collections::BTreeMap,
@@ -21,41 +22,41 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::codec::Framed;
 
-/// How the directory behaves towards searches below the rootDSE.
+/// How the server responds to searches below the root DSE.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Mood {
-    /// As it should.
+    /// The server responds correctly.
     #[default]
     Good,
-    /// It says that all went well and has nobody.
+    /// The server reports success but returns no entries.
     Empty,
-    /// It closes the connection after so many entries.
+    /// The server closes the connection after this many entries.
     CutAfter(usize),
-    /// It says that it is not available.
+    /// The server returns the result code `unavailable`.
     HalfUp,
-    /// It never answers.
+    /// The server never responds.
     Silent,
-    /// It names another server for everything.
+    /// The server answers every search with a referral.
     Referral(String),
-    /// It has all entries, and names another server for more.
+    /// The server returns all entries and a continuation reference to another server.
     References(String),
-    /// It gives so many entries and says that this is its limit.
+    /// The server returns this many entries and then `sizeLimitExceeded`.
     Limit(usize),
-    /// It sends bytes that are no LDAP.
+    /// The server sends bytes that are not LDAP.
     Garbage,
 }
 
-/// An entry: distinguished name, and values by attribute.
+/// A directory entry.
 #[derive(Clone, Debug, Default)]
 pub struct FakeEntry {
-    /// Distinguished name.
+    /// The distinguished name.
     pub dn: String,
-    /// Values by attribute, the names as they are sent.
+    /// The values of each attribute, keyed by the attribute name as it is sent.
     pub attributes: BTreeMap<String, Vec<String>>,
 }
 
 impl FakeEntry {
-    /// A user as OpenLDAP has them.
+    /// Creates a user entry in the style of OpenLDAP.
     pub fn user(key: u128, uid: &str, mail: &[&str]) -> Self {
         let key = uuid(key);
         let mut entry = Self { dn: format!("uid={uid},ou=people,{BASE}"), ..Self::default() };
@@ -68,7 +69,7 @@ impl FakeEntry {
         entry
     }
 
-    /// A group of distinguished names.
+    /// Creates a `groupOfNames` entry.
     pub fn group(key: u128, name: &str, mail: &str, members: &[String]) -> Self {
         let mut entry = Self { dn: format!("cn={name},ou=groups,{BASE}"), ..Self::default() };
         entry.set("objectClass", &["groupOfNames"]);
@@ -97,34 +98,32 @@ fn uuid(number: u128) -> String {
     format!("{}-{}-{}-{}-{}", &text[..8], &text[8..12], &text[12..16], &text[16..20], &text[20..])
 }
 
-/// Suffix of the fake directory.
+/// The suffix of the fake directory.
 pub const BASE: &str = "dc=fake,dc=test";
-/// Distinguished name that may read.
+/// The DN of the read-only bind account.
 pub const READER: &str = "cn=reader,dc=fake,dc=test";
-/// Its password.
+/// The password of `READER`.
 pub const PASSWORD: &str = "Fake-Reader-2026";
 
-/// What the directory has, and what it heard.
+/// The contents of the fake directory, and the requests that it has received.
 #[derive(Debug, Default)]
 pub struct State {
-    /// How it behaves.
     pub mood: Mood,
-    /// Its entries.
     pub entries: Vec<FakeEntry>,
-    /// Passwords by distinguished name, besides the reader's.
+    /// The passwords of accounts other than the reader, by DN.
     pub passwords: BTreeMap<String, String>,
-    /// Names that binds came with.
+    /// The names in all bind requests so far.
     pub binds: Vec<String>,
-    /// Filters of searches.
+    /// The filters of all searches so far.
     pub filters: Vec<LdapFilter>,
 }
 
-/// A running fake. Ends when dropped.
+/// A running fake LDAP server. Dropping it stops the server.
 #[derive(Debug)]
 pub struct FakeLdap {
-    /// Where it listens, as a controller is listed.
+    /// The listen address, in the form used in a source's list of controllers.
     pub controller: String,
-    /// The authority of its certificate (PEM).
+    /// The CA certificate for the server's certificate (PEM).
     pub ca: String,
     state: Arc<Mutex<State>>,
     task: tokio::task::JoinHandle<()>,
@@ -137,7 +136,7 @@ impl Drop for FakeLdap {
 }
 
 impl FakeLdap {
-    /// Starts it with these entries.
+    /// Starts a server with these entries.
     pub async fn start(entries: Vec<FakeEntry>) -> Result<Self> {
         let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()])?;
         let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
@@ -160,7 +159,7 @@ impl FakeLdap {
         Ok(Self { controller, ca: made.cert.pem(), state, task })
     }
 
-    /// The file that `posthouse source add` reads to map accounts from it.
+    /// Returns the file contents with which `posthouse source add` maps accounts from this server.
     pub fn source(&self, name: &str) -> String {
         format!(
             "name = '{name}'\nkind = 'ldap'\ndirectory_domain = 'fake.test'\ncontrollers = ['{}']\n\
@@ -169,12 +168,11 @@ impl FakeLdap {
         )
     }
 
-    /// Looks at the state, or changes it.
+    /// Calls `act` with the server's state locked.
     pub fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// From now on it behaves so.
     pub fn mood(&self, mood: Mood) {
         self.with(|state| state.mood = mood);
     }
@@ -275,7 +273,8 @@ async fn search(
             };
             inside && matches(&request.filter, entry)
         };
-        // A page ends where it is full; the cookie says how many entries of the directory were looked at.
+        // A page ends when it is full. The cookie holds the number of directory entries scanned so
+        // far.
         let (mut page, mut looked) = (Vec::new(), start);
         for entry in state.entries.iter().skip(start) {
             if page.len() >= size {

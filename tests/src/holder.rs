@@ -1,4 +1,5 @@
-//! What all labs share: a script of `tests/lab` that holds the lab as long as a test wants it, and threads inside of its host `mail`.
+//! Code that all labs share. It runs a script from `tests/lab` that keeps the lab alive while a
+//! test needs it, and moves threads into the lab's host `mail`.
 
 use std::{
     fs::File,
@@ -13,7 +14,7 @@ use anyhow::{Context, Result, bail};
 use serde::de::DeserializeOwned;
 use tokio::io::AsyncWriteExt;
 
-/// A running lab. Dropping it ends every process of it and removes its folder.
+/// A running lab. Dropping it stops all its processes and removes its working directory.
 #[derive(Debug)]
 pub(crate) struct Holder {
     child: Child,
@@ -24,7 +25,7 @@ pub(crate) fn scripts() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("lab")
 }
 
-/// Where servers that were made and filled are kept between tests.
+/// Returns the directory in which provisioned servers are cached between tests.
 fn cache() -> PathBuf {
     std::env::var_os("LAB_CACHE").map_or_else(
         || {
@@ -40,7 +41,7 @@ fn cache() -> PathBuf {
 }
 
 impl Holder {
-    /// Starts a lab by its script, and reads what that says about it.
+    /// Starts a lab with its script, and parses the `lab.json` that the script writes.
     pub(crate) fn start<T: DeserializeOwned>(
         script: &str,
         environment: &[(&str, &str)],
@@ -70,7 +71,8 @@ impl Holder {
         Ok((Self { child, folder }, info))
     }
 
-    /// A command that will run in a host of the lab; it ends when the handle of the running child is dropped.
+    /// Prepares a command that runs in a host of the lab. The process is killed when its handle is
+    /// dropped.
     pub(crate) fn exec(
         &self,
         host: &str,
@@ -98,7 +100,7 @@ impl Holder {
 
 impl Drop for Holder {
     fn drop(&mut self) {
-        // The end of its stdin ends the holder, and that ends everything else.
+        // Closing standard input stops the script, which stops all other processes of the lab.
         drop(self.child.stdin.take());
         let deadline = Instant::now() + Duration::from_secs(10);
         while Instant::now() < deadline {
@@ -112,15 +114,17 @@ impl Drop for Holder {
     }
 }
 
-/// Moves the calling thread into host `mail` of the lab in `folder`: its network and its `/etc`. Threads that it starts from now on
-/// are there too. Pid and file system are otherwise those of this process.
+/// Moves the calling thread into the network and mount namespaces of the host `mail` of the lab in
+/// `folder`, which gives it the host's `/etc`. Threads that it spawns afterwards inherit them.
+/// Process ids and the rest of the file system are unchanged.
 pub(crate) fn enter(folder: &Path) -> Result<()> {
     use nix::sched::{CloneFlags, setns, unshare};
     let pid = std::fs::read_to_string(folder.join("run/mail.pid"))?;
     let namespace = |kind| File::open(format!("/proc/{}/ns/{kind}", pid.trim()));
     let (network, mounts) = (namespace("net")?, namespace("mnt")?);
     let here = std::env::current_dir()?;
-    // Only a thread that shares root and working folder with nobody may change its mounts.
+    // A thread can only change its mount namespace if it does not share its root and working
+    // directory.
     unshare(CloneFlags::CLONE_FS).context("unshare")?;
     setns(network, CloneFlags::CLONE_NEWNET).context("setns net")?;
     setns(mounts, CloneFlags::CLONE_NEWNS).context("setns mnt")?;
@@ -128,14 +132,15 @@ pub(crate) fn enter(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Runs a command with `input` on stdin; its output, if it succeeds.
+/// Runs a command with `input` on standard input, and returns its standard output if it succeeds.
 pub(crate) async fn feed(mut command: tokio::process::Command, input: &[u8]) -> Result<Vec<u8>> {
-    // what `Holder::exec` was given
+    // The fourth argument is the program that was passed to `LabProcess::exec`.
     let name = command.as_std().get_args().nth(3).unwrap_or_default().to_owned();
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     if let Some(mut stdin) = child.stdin.take() {
-        // A command that fails early does not read; its own message says why.
+        // A command that fails early does not read its input, and its own error message gives the
+        // cause.
         let _ = stdin.write_all(input).await;
     }
     let output = child.wait_with_output().await?;
@@ -145,10 +150,11 @@ pub(crate) async fn feed(mut command: tokio::process::Command, input: &[u8]) -> 
     Ok(output.stdout)
 }
 
-/// Runs a test with a lab, on a runtime whose threads are all inside host `mail`.
+/// Runs a test with a lab, on a runtime whose threads are all inside the host `mail`.
 ///
 /// # Panics
-/// If the lab did not start or the test fails.
+///
+/// Panics if the lab did not start or the test fails.
 pub(crate) fn run<L, F, Fut>(lab: Result<L>, folder: impl Fn(&L) -> PathBuf, test: F)
 where
     L: Send + 'static,

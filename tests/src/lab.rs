@@ -1,5 +1,5 @@
-//! A real Active Directory on this machine: a Samba domain controller and a host for the server under test, in
-//! network namespaces of their own. The work is done by the scripts in `tests/lab`, see the README there.
+//! An Active Directory lab: a Samba domain controller and a host for the server under test, each in
+//! its own network namespace. The scripts in `tests/lab` set it up; see the README there.
 //!
 //! ```no_run
 //! posthouse_tests::lab::run(|lab| async move {
@@ -17,64 +17,63 @@ use serde::{Deserialize, Serialize};
 
 use crate::holder::{self, Holder, feed};
 
-/// An account of the lab's directory.
+/// An account in the lab's directory.
 #[derive(Clone, Debug, Deserialize)]
 pub struct LabAccount {
-    /// Password.
     pub password: String,
-    /// Distinguished name when the lab was made.
+    /// The distinguished name at the time the lab was created.
     pub dn: String,
-    /// userPrincipalName.
+    /// The userPrincipalName.
     pub upn: String,
 }
 
-/// Names, addresses and files of a lab (its `lab.json`).
+/// The names, addresses and files of a lab, read from its `lab.json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct LabInfo {
-    /// Folder of the lab.
+    /// The lab's working directory.
     pub folder: PathBuf,
-    /// Kerberos realm.
+    /// The Kerberos realm.
     pub realm: String,
-    /// DNS name of the directory's domain.
+    /// The DNS name of the Active Directory domain.
     pub dns_domain: String,
-    /// NetBIOS name of the domain.
+    /// The NetBIOS name of the domain.
     pub netbios: String,
-    /// Default naming context.
+    /// The default naming context.
     pub base_dn: String,
-    /// Host name of the controller.
+    /// The host name of the domain controller.
     pub dc_host: String,
-    /// Its address.
+    /// The IP address of `dc_host`.
     pub dc_ip: String,
-    /// Name of the second address of the controller, which stands for a second controller.
+    /// The host name of the controller's second address, which simulates a second controller.
     pub dc2_host: String,
-    /// That address.
+    /// The IP address of `dc2_host`.
     pub dc2_ip: String,
-    /// An address in the same network where nobody answers.
+    /// An unused address in the same network.
     pub dead_ip: String,
-    /// Host name whose service principals the directory has.
+    /// The host name for which the directory has service principals.
     pub mail_host: String,
-    /// Its address.
+    /// The IP address of `mail_host`.
     pub mail_ip: String,
-    /// Password of `Administrator`.
+    /// The password of `Administrator`.
     pub admin_password: String,
-    /// Certificate authority of the controller (PEM).
+    /// The controller's CA certificate (PEM).
     pub ca: PathBuf,
-    /// A certificate authority that signed nothing here.
+    /// A CA certificate that has signed nothing in the lab.
     pub other_ca: PathBuf,
-    /// krb5.conf, for use outside of the lab's hosts; inside it is `/etc/krb5.conf`.
+    /// The krb5.conf for use outside the lab's hosts. Inside them it is `/etc/krb5.conf`.
     pub krb5_conf: PathBuf,
-    /// Keytab of the service principals of `mail_host`.
+    /// The keytab with the service principals of `mail_host`.
     pub keytab: PathBuf,
-    /// The same before the last change of the service's password: an older key version.
+    /// The keytab from before the service's last password change, with an older key version.
     pub old_keytab: PathBuf,
-    /// Keytab of another service.
+    /// The keytab of another service.
     pub other_keytab: PathBuf,
-    /// Accounts by sAMAccountName.
+    /// The accounts by sAMAccountName.
     pub accounts: BTreeMap<String, LabAccount>,
 }
 
-/// An operation on the running directory; those of one call are one transaction. Accounts are named by sAMAccountName,
-/// `ou` is relative to the domain (`OU=Berlin`).
+/// An operation on the running directory. The operations of one call form one transaction. Accounts
+/// are identified by sAMAccountName, and `ou` is relative to the domain (`OU=Berlin`).
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "op", rename_all = "snake_case")]
 #[allow(missing_docs)]
@@ -94,7 +93,7 @@ pub enum AdminOp {
         members: Vec<String>,
         attributes: serde_json::Value,
     },
-    /// Users `prefix0001` … in `OU=Bulk`, made members of `group`.
+    /// Creates the users `prefix0001` and so on in `OU=Bulk`, and adds them to `group`.
     AddMany {
         prefix: String,
         count: u32,
@@ -111,12 +110,12 @@ pub enum AdminOp {
         group: String,
         members: Vec<String>,
     },
-    /// Replaces attributes; null removes one.
+    /// Replaces attributes. A null value removes the attribute.
     Modify {
         name: String,
         attributes: serde_json::Value,
     },
-    /// New sAMAccountName, UPN and CN.
+    /// Changes the sAMAccountName, UPN and CN.
     Rename {
         name: String,
         new_name: String,
@@ -143,7 +142,7 @@ pub enum AdminOp {
     },
 }
 
-/// A running lab. Dropping it ends every process of it and removes its folder.
+/// A running lab. Dropping it stops all its processes and removes its working directory.
 #[derive(Debug)]
 pub struct AdLab {
     info: LabInfo,
@@ -159,12 +158,12 @@ impl Deref for AdLab {
 }
 
 impl AdLab {
-    /// Starts a lab. Needs root and the packages of `tests/lab/packages.txt`.
+    /// Starts a lab. Requires root and the packages in `tests/lab/packages.txt`.
     pub async fn start() -> Result<Self> {
         tokio::task::spawn_blocking(Self::start_blocking).await?
     }
 
-    /// [`AdLab::start`] where there is no runtime yet.
+    /// The blocking version of [`AdLab::start`], for use outside a runtime.
     pub fn start_blocking() -> Result<Self> {
         Self::start_kind("clean")
     }
@@ -174,16 +173,17 @@ impl AdLab {
         Ok(Self { info, holder })
     }
 
-    /// An account by sAMAccountName.
+    /// Returns the account with this sAMAccountName.
     ///
     /// # Panics
-    /// If the lab was not made with it.
+    ///
+    /// Panics if the lab was not created with this account.
     pub fn account(&self, name: &str) -> &LabAccount {
         self.accounts.get(name).unwrap_or_else(|| panic!("the lab has no account {name}"))
     }
 
-    /// A command that will run in host `mail` or `dc1`. In `mail` its pid is the command's own. It ends when the handle
-    /// of the running child is dropped.
+    /// Prepares a command that runs in the host `mail` or `dc1`. In `mail`, the child's process id
+    /// is that of the command itself. The process is killed when its handle is dropped.
     pub fn exec(
         &self,
         host: &str,
@@ -198,13 +198,14 @@ impl AdLab {
         format!("FILE:{}", self.folder.join("cc").join(name).display())
     }
 
-    /// Gets a ticket for `user` with the password of the lab. Returns the value for `KRB5CCNAME`.
+    /// Obtains a ticket for `user` with the user's lab password. Returns the value for
+    /// `KRB5CCNAME`.
     pub async fn kinit(&self, user: &str) -> Result<String> {
         let account = self.account(user);
         self.kinit_with(&account.upn, &account.password).await
     }
 
-    /// Answers for a node that maps this directory and uses its keytab.
+    /// Returns the answers file section for a node that maps this directory and uses its keytab.
     pub fn answers(&self) -> String {
         let reader = self.account("posthouse-read");
         format!(
@@ -219,7 +220,7 @@ impl AdLab {
         )
     }
 
-    /// Gets a ticket with any principal (enterprise names allowed) and password.
+    /// Obtains a ticket for any principal, including enterprise names, with the given password.
     pub async fn kinit_with(&self, principal: &str, password: &str) -> Result<String> {
         let ccache = self.ccache(&principal.replace(['@', '/'], "-"));
         let mut kinit = self.exec("mail", "kinit");
@@ -228,7 +229,7 @@ impl AdLab {
         Ok(ccache)
     }
 
-    /// Changes the directory.
+    /// Applies operations to the directory.
     pub async fn admin(&self, operations: &[AdminOp]) -> Result<()> {
         let command = self.exec("dc1", holder::scripts().join("ad-admin"));
         feed(command, &serde_json::to_vec(operations)?).await?;
@@ -252,17 +253,17 @@ file.modify(change)
         Ok(())
     }
 
-    /// Ends the controller: its addresses answer with resets.
+    /// Stops the controller, so that connections to it are reset.
     pub async fn dc_stop(&self) -> Result<()> {
         self.holder.script("dc-stop", &[]).await
     }
 
-    /// Starts the controller again and waits until it answers.
+    /// Restarts the controller and waits until it responds.
     pub async fn dc_start(&self) -> Result<()> {
         self.holder.script("dc-start", &[]).await
     }
 
-    /// Cuts the controller off (packets vanish) or connects it again.
+    /// Disconnects the controller from the network, so that packets are dropped, or reconnects it.
     pub async fn dc_cut(&self, cut: bool) -> Result<()> {
         let state = if cut { "down" } else { "up" };
         let status = self.exec("dc1", "ip").args(["link", "set", "eth0", state]).status().await?;
@@ -273,10 +274,11 @@ file.modify(change)
     }
 }
 
-/// Starts a lab and runs a test in it, on a runtime whose threads are all inside host `mail`.
+/// Starts a lab and runs a test on a runtime whose threads are all inside the host `mail`.
 ///
 /// # Panics
-/// If the lab does not start or the test fails.
+///
+/// Panics if the lab does not start or the test fails.
 pub fn run<F, Fut>(test: F)
 where
     F: FnOnce(AdLab) -> Fut + Send + 'static,
@@ -285,10 +287,12 @@ where
     holder::run(AdLab::start_blocking(), |lab| lab.folder.clone(), test);
 }
 
-/// As [`run`], in a directory that Exchange was installed in ten years ago: `tests/lab/ad-exchange.py` says what it has.
+/// Works like [`run`], but with a directory in which Exchange has been in use for ten years.
+/// `tests/lab/ad-exchange.py` describes its contents.
 ///
 /// # Panics
-/// If the lab does not start or the test fails.
+///
+/// Panics if the lab does not start or the test fails.
 pub fn run_exchange<F, Fut>(test: F)
 where
     F: FnOnce(AdLab) -> Fut + Send + 'static,

@@ -1,5 +1,5 @@
-//! What clients did and saw while things broke, with times of one monotonic clock: the history that
-//! [`crate::checker`] judges.
+//! Records the operations of clients and their results during fault injection, with timestamps from
+//! one monotonic clock. [`crate::checker`] checks the resulting history.
 
 use std::{
     collections::BTreeMap,
@@ -13,135 +13,124 @@ use std::{
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
-/// Something that a client tried.
+/// An operation that a client attempted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Op {
-    /// A message by SMTP.
+    /// Delivers a message by SMTP.
     Deliver {
-        /// Whose INBOX.
+        /// The owner of the INBOX.
         mailbox: String,
-        /// Message-ID; no other operation has it.
+        /// The Message-ID, which is unique to this operation.
         id: String,
     },
-    /// A message by IMAP APPEND.
+    /// Stores a message with IMAP APPEND.
     Append {
-        /// Whose INBOX.
+        /// The owner of the INBOX.
         mailbox: String,
-        /// Message-ID; no other operation has it.
+        /// The Message-ID, which is unique to this operation.
         id: String,
     },
-    /// UID EXPUNGE of one message.
+    /// Removes one message with UID EXPUNGE.
     Expunge {
-        /// Whose INBOX.
+        /// The owner of the INBOX.
         mailbox: String,
-        /// The message.
         uid: u32,
     },
-    /// Everything from a UID on.
+    /// Lists all messages from a UID upwards.
     List {
-        /// Whose INBOX.
+        /// The owner of the INBOX.
         mailbox: String,
-        /// First UID.
+        /// The first UID.
         from: u32,
     },
-    /// Sets a register: flags of a message, a setting.
-    Write {
-        /// Which.
-        register: String,
-        /// To what.
-        value: u64,
-    },
+    /// Writes a register, which is the flags of a message or a setting.
+    Write { register: String, value: u64 },
     /// Reads a register.
-    Read {
-        /// Which.
-        register: String,
-    },
-    /// An event with a guest, by CalDAV.
+    Read { register: String },
+    /// Creates an event with an attendee by CalDAV.
     Invite {
-        /// Its name, UID and subject; no other operation has it.
+        /// The event's resource name, UID and summary, which are unique to this operation.
         id: String,
     },
-    /// The node was started anew: taken down by whoever started it.
+    /// Marks a restart of the node. The code that restarted the node records it.
     Start,
 }
 
-/// What a mailbox looked like.
+/// The observed state of a mailbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
-    /// UIDVALIDITY.
+    /// The UIDVALIDITY value.
     pub validity: u32,
-    /// UIDNEXT.
+    /// The UIDNEXT value.
     pub next: u32,
-    /// HIGHESTMODSEQ.
+    /// The HIGHESTMODSEQ value.
     pub modseq: u64,
-    /// UID and Message-ID of what was listed.
+    /// The Message-IDs of the listed messages, by UID.
     pub messages: BTreeMap<u32, String>,
 }
 
-/// How it ended.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// Acknowledged.
+    /// The operation was acknowledged.
     Done,
-    /// APPEND acknowledged with UIDVALIDITY and UID.
+    /// APPEND was acknowledged with this UIDVALIDITY and UID.
     Placed(u32, u32),
-    /// List acknowledged.
+    /// A listing returned this state.
     Seen(View),
-    /// Register read.
+    /// A register read returned this value.
     Value(u64),
-    /// Refused with a temporary error.
+    /// The operation was rejected with a temporary error.
     Temporary(String),
-    /// Refused for good.
+    /// The operation was rejected with a permanent error.
     Permanent(String),
-    /// Nobody knows: the connection broke, or no answer came.
+    /// The outcome is unknown, because the connection failed or no response arrived.
     Unknown(String),
 }
 
 impl Outcome {
-    /// Whether it was acknowledged.
+    /// Returns whether the operation was acknowledged.
     pub fn is_done(&self) -> bool {
         matches!(self, Self::Done | Self::Placed(..) | Self::Seen(_) | Self::Value(_))
     }
 }
 
-/// One operation from its begin to its end.
+/// One operation with its timing and outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Which client; a client does one thing at a time.
+    /// The client's id. A client runs one operation at a time.
     pub client: u32,
-    /// Node that it talked to.
+    /// The node that the client was connected to.
     pub node: usize,
-    /// Nanoseconds since the ledger was opened, before anything was sent.
+    /// The time before the request was sent, in nanoseconds since the recorder was created.
     pub begin: u64,
-    /// After the answer came, or after it was given up.
+    /// The time after the response arrived or the client gave up, on the same scale.
     pub end: u64,
-    /// What.
     pub op: Op,
-    /// And how it ended.
     pub outcome: Outcome,
 }
 
-/// Takes down what clients do, in memory and as JSON lines.
+/// Records client operations in memory and optionally as JSON lines.
 pub struct Ledger {
     start: Instant,
     kept: Mutex<(Vec<Record>, Option<BufWriter<File>>)>,
 }
 
 impl Ledger {
-    /// An empty one; `file`: where to write it besides.
+    /// Creates an empty recorder. If `file` is given, the records are also written to it.
     pub fn new(file: Option<&Path>) -> Result<Self> {
         let file = file.map(File::create).transpose()?.map(BufWriter::new);
         Ok(Self { start: Instant::now(), kept: Mutex::new((Vec::new(), file)) })
     }
 
-    /// Nanoseconds since it was opened.
+    /// Returns the nanoseconds since the recorder was created.
     pub fn now(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Does something and takes it down.
+    /// Runs `act` and records the operation with its outcome.
     pub fn record(
         &self,
         client: u32,
@@ -161,7 +150,7 @@ impl Ledger {
         outcome
     }
 
-    /// Everything so far, in the order of its begin.
+    /// Returns all records so far, sorted by start time.
     pub fn history(&self) -> Vec<Record> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(file) = &mut kept.1 {
@@ -173,7 +162,8 @@ impl Ledger {
     }
 }
 
-/// Longest time between two acknowledged operations that `wanted` picks, in nanoseconds, from `from` on.
+/// Returns the longest time in nanoseconds between two acknowledged operations that match `wanted`
+/// and end at or after `from`.
 pub fn longest_gap(history: &[Record], from: u64, wanted: impl Fn(&Op) -> bool) -> Option<u64> {
     let mut ends: Vec<u64> = history
         .iter()

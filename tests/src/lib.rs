@@ -1,4 +1,4 @@
-//! What the tests of the whole system share.
+//! The harness that the system tests and benchmarks share.
 #![allow(clippy::unwrap_used)]
 
 pub mod checker;
@@ -26,7 +26,7 @@ pub mod scorecard;
 pub mod site;
 pub mod wire;
 
-/// Whole copies of all accounts of a source.
+/// Returns full copies of all accounts of a directory source.
 pub fn accounts_of(
     directory: &posthouse_directory::Directory,
     source: posthouse_directory::SourceId,

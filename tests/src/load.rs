@@ -1,5 +1,6 @@
-//! Clients that use a cluster by SMTP, IMAP, CalDAV and the admin API while it is being broken, and take down what they did and
-//! saw. Bounded: a fixed number of clients, each with a pause after every operation.
+//! Generates SMTP, IMAP, CalDAV and admin API load during fault injection, and records every
+//! operation. The load is bounded: the number of clients is fixed, and each sleeps after every
+//! operation.
 
 use std::{
     collections::BTreeMap,
@@ -33,12 +34,12 @@ pub use content::{body, message};
 pub use mailbox::{append, view};
 pub use web::Web;
 
-/// Setting that the clients change: nothing of what they do depends on it.
+/// The setting that the clients use as a register. None of their other operations depends on it.
 pub const SETTING: &str = "ldap.size_limit";
-/// Value of the setting that stands for an empty register.
+/// The value of the setting that represents an empty register.
 pub const SETTING_EMPTY: u64 = 10;
 
-/// Where a node is reached by clients.
+/// The addresses and TLS configuration with which clients reach a node.
 #[derive(Clone)]
 pub struct Endpoint {
     smtp: SocketAddr,
@@ -49,7 +50,6 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// That of a node.
     pub fn of(cluster: &TestCluster, number: usize) -> Result<Self> {
         let node = cluster.node(number);
         let port = |name: &str| {
@@ -64,46 +64,48 @@ impl Endpoint {
         })
     }
 
-    /// An SMTP client.
+    /// Connects an SMTP client.
     pub fn smtp(&self, patience: Duration) -> Result<Smtp> {
         Smtp::greet(Lines::plain_within(self.smtp, patience)?)
     }
 
-    /// An IMAP client that is signed on.
+    /// Connects an IMAP client and logs in.
     pub fn imap(&self, user: &str, patience: Duration) -> Result<Imap> {
         Imap::enter(Lines::tls_within(self.imaps, &self.tls, patience)?, user, PASSWORD)
     }
 
-    /// An administrator's client that is signed on.
+    /// Logs in to the admin API as the administrator.
     pub fn web(&self, patience: Duration) -> Result<Web> {
         Web::sign_on(self.admin, self.tls.clone(), patience)
     }
 }
 
-/// Who does how much.
+/// The composition and pace of the load.
 #[derive(Clone, Debug)]
 pub struct LoadOptions {
-    /// Users whose mailboxes are used.
+    /// The users whose mailboxes are used.
     pub mailboxes: Vec<String>,
-    /// Clients that send by SMTP.
+    /// The number of clients that send mail by SMTP.
     pub senders: usize,
-    /// Clients that append by IMAP, and expunge some of it.
+    /// The number of clients that append messages by IMAP and expunge some of them.
     pub appenders: usize,
-    /// Clients that read the mailboxes.
+    /// The number of clients that read the mailboxes.
     pub readers: usize,
-    /// Clients that set and read flags of one message.
+    /// The number of clients that write and read the flags of one message.
     pub flaggers: usize,
-    /// Clients that set and read one setting.
+    /// The number of clients that write and read one setting.
     pub settings: usize,
-    /// Clients that store events with a guest; [`last_meetings`] has what became of them.
+    /// The number of clients that create events with an attendee. [`read_final_meetings`] returns
+    /// the results.
     pub planners: usize,
-    /// What each client rests after an operation.
+    /// How long each client sleeps after an operation.
     pub rest: Duration,
-    /// How long a client waits for an answer.
+    /// How long a client waits for a response.
     pub patience: Duration,
-    /// Every so many messages are larger than what travels inside of the log; 0: none.
+    /// Every nth message is too large to be stored inline in the Raft log. Zero disables large
+    /// messages.
     pub large_every: u64,
-    /// Put before all Message-IDs.
+    /// The prefix of all Message-IDs.
     pub tag: String,
 }
 
@@ -125,7 +127,7 @@ impl Default for LoadOptions {
     }
 }
 
-/// What all clients share.
+/// The state that all clients share.
 struct Shared {
     options: LoadOptions,
     ledger: Ledger,
@@ -133,11 +135,11 @@ struct Shared {
     stop: AtomicBool,
     number: AtomicU64,
     register: Mutex<Option<Register>>,
-    /// Process of each node when it was looked at last.
+    /// The process id of each node at the last refresh.
     pids: Mutex<BTreeMap<usize, u32>>,
 }
 
-/// A message whose flags are a register.
+/// A message whose flags serve as a register.
 #[derive(Clone)]
 struct Register {
     uid: u32,
@@ -154,7 +156,7 @@ impl Shared {
         self.number.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Endpoint of a node, if it runs as far as anybody knows.
+    /// Returns the endpoint of a node, unless the node was down at the last refresh.
     fn endpoint(&self, node: usize) -> Option<Endpoint> {
         let nodes = self.nodes.read().unwrap_or_else(PoisonError::into_inner);
         nodes.get(node - 1).cloned().flatten()
@@ -165,10 +167,10 @@ impl Shared {
     }
 }
 
-/// What a client does until it is told to stop.
+/// The loop that a client runs until the load is stopped.
 type Work = fn(&Shared, clients::Place);
 
-/// Clients at work. Dropped: they end.
+/// The running load clients. Dropping this value stops them.
 pub struct Load {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
@@ -211,7 +213,7 @@ impl Load {
         Ok(load)
     }
 
-    /// Looks again where nodes are reached: after one was started or has ended.
+    /// Updates the endpoints of the nodes. Call this after a node has started or stopped.
     pub fn refresh(&self, cluster: &TestCluster) {
         let mut pids = self.shared.pids.lock().unwrap_or_else(PoisonError::into_inner);
         for number in cluster.running() {
@@ -228,7 +230,7 @@ impl Load {
         *self.shared.nodes.write().unwrap_or_else(PoisonError::into_inner) = found;
     }
 
-    /// Sets the setting to what stands for empty, and waits until all nodes show it.
+    /// Resets the setting to its empty value, and waits until all nodes report that value.
     fn empty_setting(&self, cluster: &TestCluster) -> Result<()> {
         let patience = Duration::from_secs(20);
         for (position, number) in cluster.running().into_iter().enumerate() {
@@ -246,12 +248,11 @@ impl Load {
         Ok(())
     }
 
-    /// The ledger.
     pub fn ledger(&self) -> &Ledger {
         &self.shared.ledger
     }
 
-    /// Waits until so many more operations were acknowledged.
+    /// Waits until `more` further operations have been acknowledged.
     pub fn wait_for(&self, more: usize, patience: Duration) -> Result<()> {
         let done = || self.ledger().history().iter().filter(|r| r.outcome.is_done()).count();
         let begin = done();
@@ -263,7 +264,7 @@ impl Load {
         })
     }
 
-    /// Ends the clients; what they did.
+    /// Stops the clients and returns the history.
     pub fn finish(mut self) -> Vec<Record> {
         self.shared.stop.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
@@ -282,7 +283,8 @@ impl Drop for Load {
     }
 }
 
-/// The mailboxes as they are when no message waits in a spool any more, as a node shows them, and the Message-IDs whose content is not what was sent.
+/// Waits until the queue is empty and reads the mailboxes through one node. Also returns the
+/// Message-IDs whose content differs from what was sent.
 pub fn last_views(
     cluster: &TestCluster,
     number: usize,
@@ -305,7 +307,8 @@ pub fn last_views(
     Ok((views, damaged))
 }
 
-/// Removes everything from mailboxes, so that the next round begins with empty ones.
+/// Expunges all messages from the INBOX of each user, so that the next round starts with empty
+/// ones.
 pub fn empty(cluster: &TestCluster, number: usize, mailboxes: &[String]) -> Result<()> {
     for mailbox in mailboxes {
         let mut imap = Endpoint::of(cluster, number)?.imap(mailbox, Duration::from_secs(60))?;
@@ -318,22 +321,23 @@ pub fn empty(cluster: &TestCluster, number: usize, mailboxes: &[String]) -> Resu
     Ok(())
 }
 
-/// Name of a register of flags.
+/// Returns the register name for the flags of a message.
 fn register_name(mailbox: &str, uid: u32) -> String {
     format!("flags:{mailbox}:{uid}")
 }
 
-/// An operation whose refusal is one of the API or of IMAP.
+/// Returns the outcome of a rejected operation.
 fn refused(temporary: bool, text: String) -> Outcome {
     if temporary { Outcome::Temporary(text) } else { Outcome::Permanent(text) }
 }
 
-/// Name of the register that the setting is.
+/// Returns the register name for the setting.
 pub fn setting_register() -> String {
     format!("{}{SETTING}", crate::checker::register::LOCAL_READS)
 }
 
-/// A message to one mailbox; the outcome by the reply code.
+/// Sends a message to one mailbox. Returns the outcome according to the reply code, and whether the
+/// connection can be reused.
 fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (Outcome, bool) {
     let begin = [
         "MAIL FROM:<sender@remote.example>".to_owned(),
@@ -347,7 +351,7 @@ fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (Outcome, bool) {
                 let again = !reply.starts_with("421") && smtp.command("RSET").is_ok();
                 return (refused(reply.starts_with('4'), reply), again);
             }
-            // it had not even been sent
+            // The message data has not been sent, so it cannot have been accepted.
             Err(error) => return (Outcome::Temporary(format!("{error:#}")), false),
         }
     }
@@ -361,7 +365,8 @@ fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (Outcome, bool) {
     }
 }
 
-/// Sends one message by a node and takes it down.
+/// Sends one message through a node and records the operation. Also returns whether the connection
+/// can be reused.
 pub fn send_one(
     ledger: &Ledger,
     client: u32,

@@ -1,4 +1,5 @@
-//! The machine of an appliance, as its node sees it: a socket that answers about releases, and writes none anywhere.
+//! A fake appliance host as its node sees it: an update socket that responds to requests about
+//! releases but installs nothing.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -11,22 +12,22 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-/// What a machine has and was asked.
+/// The releases of a fake appliance and the requests that it has received.
 #[derive(Clone, Debug, Default)]
 pub struct MachineState {
-    /// Release that runs.
+    /// The running release.
     pub running: String,
-    /// One that is tried at the next start; empty: none.
+    /// The release that is tried at the next boot, or an empty string.
     pub written: String,
-    /// The update that it was written from.
+    /// The contents of the update file that `written` came from.
     pub content: Vec<u8>,
-    /// Releases that do not pass their trial here.
+    /// The releases that fail their trial boot on this appliance.
     pub bad: Vec<String>,
     last: Value,
     restarts: usize,
 }
 
-/// A machine. An update for it is a file whose first line is its version.
+/// A fake appliance. It accepts as an update any file whose first line is a version.
 #[derive(Clone)]
 pub struct FakeMachine {
     socket: PathBuf,
@@ -34,7 +35,7 @@ pub struct FakeMachine {
 }
 
 impl FakeMachine {
-    /// A machine that runs release `running`, and answers at a socket in `folder`.
+    /// Starts an appliance that runs the release `running` and listens on a socket in `folder`.
     pub fn start(folder: &Path, name: &str, running: &str) -> Result<Self> {
         let socket = folder.join(format!("{name}.sock"));
         let listener = UnixListener::bind(&socket)?;
@@ -50,17 +51,17 @@ impl FakeMachine {
         Ok(this)
     }
 
-    /// What to put before the program of its node.
+    /// Returns the command prefix that connects a node to this appliance.
     pub fn wrapper(&self) -> Vec<String> {
         vec!["env".to_owned(), format!("POSTHOUSE_UPDATE_SOCKET={}", self.socket.display())]
     }
 
-    /// What it has now.
+    /// Returns a copy of the current state.
     pub fn state(&self) -> MachineState {
         self.lock().clone()
     }
 
-    /// Says that a release will not pass its trial here.
+    /// Makes a release fail its trial boot on this appliance.
     pub fn refuse(&self, version: &str) {
         self.lock().bad.push(version.to_owned());
     }
@@ -69,7 +70,7 @@ impl FakeMachine {
         self.state.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// Waits until the node has asked for a new start.
+    /// Waits until the node has requested a reboot.
     pub fn wait_for_restart(&self, patience: Duration) -> Result<()> {
         let waiting =
             self.state.1.wait_timeout_while(self.lock(), patience, |state| state.restarts == 0);
@@ -79,10 +80,11 @@ impl FakeMachine {
         Ok(())
     }
 
-    /// Starts what was written, judges it, and goes back if it is not good. To be called while the node is stopped.
+    /// Boots the installed release, and rolls back if it fails its trial. Call this while the node
+    /// is stopped.
     pub fn boot(&self) {
         let mut state = self.lock();
-        // it may have been asked more than once
+        // The node may have requested the reboot more than once.
         state.restarts = 0;
         let version = std::mem::take(&mut state.written);
         if version.is_empty() {

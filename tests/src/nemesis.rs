@@ -1,7 +1,8 @@
-//! What breaks a cluster: one fault after the other, chosen and timed by a seed.
+//! Injects faults into a cluster one after another, chosen and timed by a seed.
 //!
-//! A fault begins, lasts for a while under load, and ends; a minority of the nodes is hit at most, unless the kind says
-//! otherwise. Everything is mended between rounds, so that a round's history can be judged.
+//! Each fault lasts for a while under load and then ends. It affects at most a minority of the
+//! nodes, unless its description says otherwise. All faults are healed between rounds, so that each
+//! round's history can be checked.
 
 use std::{
     fs,
@@ -23,58 +24,58 @@ pub mod disk;
 
 use disk::Disk;
 
-/// Kinds of faults.
+/// The kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
-    /// kill -9 of a node, and its start.
+    /// Kills a node with SIGKILL and restarts it.
     Kill,
-    /// kill -9 of the leader of a store.
+    /// Kills the leader of a store with SIGKILL and restarts it.
     KillLeader,
-    /// A planned stop, and the start.
+    /// Stops a node gracefully and restarts it.
     Stop,
-    /// SIGSTOP of a node longer than any lease, and SIGCONT.
+    /// Suspends a node with SIGSTOP, possibly for longer than any lease, and resumes it.
     Pause,
-    /// SIGSTOP of the leader of a store, and SIGCONT.
+    /// Suspends the leader of a store with SIGSTOP and resumes it.
     PauseLeader,
-    /// All links of a node dark.
+    /// Blackholes all links of a node.
     Partition,
-    /// What one node sends to the others does not arrive.
+    /// Blackholes the traffic from one node to the others.
     OneWay,
-    /// Two nodes do not see each other, a third one sees both.
+    /// Partitions two nodes from each other while a third can reach both.
     Bridge,
-    /// A node's packets are dropped, clients' too: a host that is gone without a word.
+    /// Drops all packets of a node, including client traffic, as if its host had vanished.
     HostLost,
-    /// Packets from one node to another are dropped.
+    /// Drops the packets from one node to another.
     PacketsOneWay,
-    /// Links are cut one by one and mended in another order.
+    /// Cuts the links one by one and restores them in a different order.
     Swizzle,
-    /// All links slow and uneven.
+    /// Adds delay and jitter to all links.
     Delay,
-    /// Pieces wait for retransmission.
+    /// Simulates packet loss by delaying chunks for a retransmission.
     Loss,
-    /// Links of a node narrow.
+    /// Limits the bandwidth of a node's links.
     Narrow,
-    /// Connections between nodes broken again and again.
+    /// Resets the connections between nodes repeatedly.
     Reset,
-    /// The disk of a node full.
+    /// Fills the disk of a node.
     DiskFull,
-    /// The disk of a node read-only, then writable again and the node started anew.
+    /// Makes the disk of a node read-only, then makes it writable and restarts the node.
     ReadOnly,
-    /// A sync of a node fails with EIO.
+    /// Makes one disk sync of a node fail with EIO.
     SyncError,
-    /// A node's clock ahead or back, up to a year.
+    /// Shifts a node's clock forwards or backwards by up to a year.
     Clock,
-    /// All nodes killed at once, and started.
+    /// Kills all nodes at once and restarts them.
     KillAll,
-    /// All nodes stopped and started, one after the other.
+    /// Performs a rolling restart of all nodes.
     Rolling,
-    /// Bytes flipped in the bodies of a node that is down, and its start.
+    /// Flips a bit in the message bodies of a stopped node and restarts it.
     FlipBody,
 }
 
 impl Fault {
-    /// All kinds.
+    /// All kinds of faults.
     pub const ALL: &[Self] = &[
         Self::Kill,
         Self::KillLeader,
@@ -100,36 +101,35 @@ impl Fault {
         Self::FlipBody,
     ];
 
-    /// Whether it is about links only: something else can break at the same time.
+    /// Returns whether the fault only affects links, so that another fault can overlap with it.
     pub fn is_about_links(self) -> bool {
         use Fault::{Bridge, Delay, Loss, Narrow, OneWay, Partition};
         matches!(self, Partition | OneWay | Bridge | Delay | Loss | Narrow)
     }
 }
 
-/// Numbers from a seed.
+/// A deterministic pseudo-random number generator.
 #[derive(Clone, Debug)]
 pub struct Dice(u64);
 
 impl Dice {
-    /// The same seed throws the same numbers.
+    /// Creates a generator. The same seed produces the same sequence.
     pub fn new(seed: u64) -> Self {
         Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x5851_f42d_4c95_7f2d)
     }
 
-    /// Below `end`, which is not 0.
+    /// Returns a number below `end`, which must not be 0.
     pub fn below(&mut self, end: usize) -> usize {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         ((self.0 >> 33) as usize) % end
     }
 
-    /// One of some.
+    /// Returns a random element.
     pub fn pick<T: Copy>(&mut self, some: &[T]) -> T {
         some[self.below(some.len())]
     }
 
-    /// In another order.
     pub fn shuffle<T>(&mut self, some: &mut [T]) {
         for at in (1..some.len()).rev() {
             some.swap(at, self.below(at + 1));
@@ -141,22 +141,21 @@ impl Dice {
     }
 }
 
-/// Breaks a cluster.
+/// The fault injector of a cluster.
 pub struct Nemesis<'a> {
-    /// The cluster.
     pub cluster: &'a mut TestCluster,
-    /// The clients, which are told where nodes are after a start.
+    /// The load clients, whose endpoints are refreshed after each restart.
     pub load: &'a Load,
-    /// File systems of the nodes, by number from 1; empty if they have none.
+    /// The file systems of the nodes, starting with node 1. Empty if the nodes have none of their
+    /// own.
     pub disks: &'a mut [Disk],
-    /// Nodes whose clock can be moved, and the file with its offset.
+    /// The nodes whose clock can be shifted, each with the file that holds its offset.
     pub clocks: &'a [(usize, PathBuf)],
-    /// Chance.
     pub dice: Dice,
 }
 
 impl Nemesis<'_> {
-    /// Injects one fault, from its begin to its end; what was done, for the report.
+    /// Injects one fault and ends it again. Returns a description for the report.
     pub fn inject(&mut self, fault: Fault) -> Result<String> {
         let node = 1 + self.dice.below(self.cluster.count());
         let other = 1 + (node + self.dice.below(self.cluster.count() - 1)) % self.cluster.count();
@@ -201,7 +200,8 @@ impl Nemesis<'_> {
         std::thread::sleep(time);
     }
 
-    /// Who leads the store of the mailboxes, as somebody says; any node if nobody does.
+    /// Returns the leader of the store that holds the mailboxes, as a random node reports it. Falls
+    /// back to that node if no running leader is known.
     fn leader(&mut self) -> usize {
         let asked = self.dice.pick(&self.cluster.running());
         let leader = self.cluster.leader(asked, 1).ok().flatten();
@@ -240,7 +240,7 @@ impl Nemesis<'_> {
         Ok(format!("paused node {node}"))
     }
 
-    /// Makes links worse until [`Nemesis::mend`].
+    /// Starts a link fault that lasts until [`Nemesis::heal_links`] is called.
     pub fn begin(&mut self, fault: Fault) -> Result<String> {
         let count = self.cluster.count();
         let node = 1 + self.dice.below(count);
@@ -283,7 +283,7 @@ impl Nemesis<'_> {
         })
     }
 
-    /// All links are good again.
+    /// Removes all link faults.
     pub fn mend(&mut self) -> Result<()> {
         self.cluster.heal()?;
         self.rest(100, 400);
@@ -341,7 +341,7 @@ impl Nemesis<'_> {
         self.rest(200, 600);
         let log = self.cluster.node(node).log();
         let mut text = format!("disk of node {node} full");
-        // what the database could not write is final for the process, as a failed sync is
+        // Like a failed sync, a failed database write lasts until the process is restarted.
         if log.get(before..).is_some_and(|new| new.contains("applies nothing more")) {
             self.end(node)?;
             self.start(node)?;
@@ -354,7 +354,7 @@ impl Nemesis<'_> {
     fn read_only(&mut self, node: usize) -> Result<String> {
         self.disk(node)?.freeze_writes(true)?;
         self.rest(400, 1200);
-        // a log that could not be written is final for the process
+        // A failed log write lasts until the process is restarted.
         self.end(node)?;
         self.disk(node)?.freeze_writes(false)?;
         self.start(node)?;
@@ -362,7 +362,7 @@ impl Nemesis<'_> {
         Ok(format!("disk of node {node} read-only"))
     }
 
-    /// Kills a node unless it has ended by itself.
+    /// Kills a node unless it has already exited.
     fn end(&mut self, node: usize) -> Result<()> {
         self.cluster.kill(node)?;
         self.load.refresh(self.cluster);
@@ -373,7 +373,7 @@ impl Nemesis<'_> {
         let when = 1 + self.dice.below(20);
         let mut strace = inject(self.cluster.node(node).pid(), when)?;
         self.rest(500, 1200);
-        // ends with the node, or is told to
+        // strace exits with the node. If the node still runs, strace has to be terminated.
         let _ = nix::sys::signal::kill(
             nix::unistd::Pid::from_raw(strace.id() as i32),
             nix::sys::signal::Signal::SIGTERM,
@@ -428,7 +428,7 @@ impl Nemesis<'_> {
         Ok(format!("a bit of {flipped} of node {node} flipped"))
     }
 
-    /// Everything runs and is connected again.
+    /// Removes all faults and restarts every stopped node.
     pub fn mend_all(&mut self) -> Result<()> {
         self.cluster.heal()?;
         for (_, file) in self.clocks {
@@ -450,7 +450,8 @@ impl Nemesis<'_> {
     }
 }
 
-/// What to put before a program so that its wall clock is moved by what stands in a file (`+1h`), and nothing else.
+/// Returns a command prefix that shifts a program's wall clock by the offset in `file`, such as
+/// `+1h`. The monotonic clock is unaffected.
 pub fn moved_clock(file: &Path) -> Vec<String> {
     let folder = format!("/usr/lib/{}-linux-gnu/faketime", std::env::consts::ARCH);
     let words = [
@@ -463,7 +464,7 @@ pub fn moved_clock(file: &Path) -> Vec<String> {
     words.to_vec()
 }
 
-/// Makes the `when`th sync of a process from now on fail.
+/// Makes the `when`th sync call of a process, counted from now, fail.
 fn inject(pid: u32, when: usize) -> Result<Child> {
     let rule = format!("inject=fsync,fdatasync,sync_file_range:error=EIO:when={when}");
     let child = Command::new("strace")
@@ -483,7 +484,7 @@ fn inject(pid: u32, when: usize) -> Result<Child> {
     Ok(child)
 }
 
-/// Flips one bit in a file of bodies, if there is any.
+/// Flips one bit in a message body file, if there is one.
 fn flip_body(data: &Path, dice: &mut Dice) -> Result<Option<PathBuf>> {
     let mut files = Vec::new();
     for store in fs::read_dir(data)?.flatten() {
@@ -499,7 +500,7 @@ fn flip_body(data: &Path, dice: &mut Dice) -> Result<Option<PathBuf>> {
     }
     let path = files.swap_remove(dice.below(files.len()));
     let mut bytes = fs::read(&path)?;
-    // where something stands, not in what was allocated ahead
+    // The bit is chosen from the written data, not from preallocated space.
     let end = bytes.iter().rposition(|byte| *byte != 0).context("an empty file")?;
     let at = dice.below(end.max(1));
     bytes[at] ^= 1 << dice.below(8);

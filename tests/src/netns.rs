@@ -1,8 +1,9 @@
-//! Hosts of our own: a network namespace for each node, on a bridge that this process owns, with packet filters that
-//! drop what shall not arrive.
+//! Simulated hosts: one network namespace per node, on a bridge that this process owns, with packet
+//! filters for fault injection.
 //!
-//! Only the network is separate: a node sees the same files as everybody, so that a test can fill or freeze its disk.
-//! Needs root, iproute2 and nftables. What an earlier process left behind is removed first.
+//! Only the network is isolated. The nodes share the host's file system, so that a test can fill a
+//! node's disk or make it read-only. Requires root, iproute2 and nftables. Leftovers of earlier
+//! processes are removed first.
 
 use std::{
     collections::BTreeSet,
@@ -20,17 +21,17 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use nix::sched::{CloneFlags, setns};
 
-/// Begin of the names of all our links and namespaces; the process id follows.
+/// The name prefix of all interfaces and namespaces created here. The process id follows it.
 const PREFIX: &str = "phf";
-/// Mark of the relay's own connections, which are not redirected to it again.
+/// The packet mark of the proxy's own connections, which exempts them from redirection.
 const MARK: u32 = 0x77;
-/// Where each host's relay to another node listens: this and the node's number.
+/// On each host, the proxy for another node listens on this port plus that node's number.
 const RELAY_PORT: u16 = 5000;
 
-/// The networks that one process has made.
+/// The number of networks that this process has created.
 static MADE: AtomicU8 = AtomicU8::new(0);
 
-/// A bridge and some hosts, numbered from 1. Dropped: all of it goes.
+/// A bridge with hosts that are numbered from 1. Dropping it removes the bridge and the namespaces.
 pub struct Hosts {
     tag: String,
     subnet: [u8; 3],
@@ -39,12 +40,12 @@ pub struct Hosts {
     drops: Mutex<BTreeSet<Drop>>,
 }
 
-/// A rule in the filter of a host.
+/// A rule in the packet filter of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Drop {
-    /// What comes from this host.
+    /// Drops the packets from the first host to the second.
     From(usize, usize),
-    /// Everything, both ways.
+    /// Drops all packets to and from the host.
     All(usize),
 }
 
@@ -64,7 +65,7 @@ fn ip(words: &[&str]) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Whether this process may make hosts; the reason if not.
+/// Checks that this process can create network namespaces.
 pub fn possible() -> Result<()> {
     ensure!(nix::unistd::geteuid().is_root(), "network namespaces need root");
     for program in ["ip", "nft"] {
@@ -79,7 +80,7 @@ pub fn possible() -> Result<()> {
     Ok(())
 }
 
-/// Removes what processes left behind that are gone.
+/// Removes the namespaces and interfaces of processes that have exited.
 fn sweep() -> Result<()> {
     let links = ip(&["-o", "link", "show"])?;
     let spaces = ip(&["netns", "list"])?;
@@ -101,7 +102,8 @@ fn sweep() -> Result<()> {
 }
 
 impl Hosts {
-    /// Makes `count` hosts. Other nodes' port `nodes_port` is reached through the relay: [`Hosts::relay`].
+    /// Creates `count` hosts. Connections to `nodes_port` on other hosts are redirected to the
+    /// proxy; see [`NetnsHosts::proxy_sockets`].
     pub fn new(count: usize, nodes_port: u16) -> Result<Self> {
         possible()?;
         sweep()?;
@@ -168,18 +170,19 @@ impl Hosts {
         Ok(())
     }
 
-    /// Address of a host; 254 is this process.
+    /// Returns the IP address of a host. Host 254 is this process.
     pub fn ip(&self, host: usize) -> Ipv4Addr {
         let [a, b, c] = self.subnet;
         Ipv4Addr::new(a, b, c, host as u8)
     }
 
-    /// What to put before a program to run it there. The program keeps the process id.
+    /// Returns the command prefix that runs a program on a host. The program keeps the process id.
     pub fn enter(&self, host: usize) -> Vec<String> {
         vec!["nsenter".into(), format!("--net=/run/netns/{}", self.name(host)), "--".into()]
     }
 
-    /// Where connections of a host to node `to` arrive instead, and how the relay goes on from there.
+    /// Returns the listener to which a host's connections to node `to` are redirected, and a
+    /// factory for the proxy's outgoing sockets.
     pub fn relay(&self, host: usize, to: usize) -> Result<(TcpListener, crate::relay::MakeSocket)> {
         let name = self.name(host);
         let listener = inside(&name, || {
@@ -189,17 +192,17 @@ impl Hosts {
         Ok((listener, Arc::new(make)))
     }
 
-    /// What `from` sends is not received by `to` any more.
+    /// Drops the packets from `from` to `to`.
     pub fn block(&self, from: usize, to: usize) -> Result<()> {
         self.change(|drops| drops.insert(Drop::From(from, to)), to)
     }
 
-    /// A host is lost without a word: nothing goes in or out, of nodes and of clients.
+    /// Silently drops all packets to and from a host, including client traffic.
     pub fn lose(&self, host: usize) -> Result<()> {
         self.change(|drops| drops.insert(Drop::All(host)), host)
     }
 
-    /// Packets arrive again.
+    /// Removes all drop rules.
     pub fn heal(&self) -> Result<()> {
         let all = std::mem::take(&mut *self.drops.lock().unwrap_or_else(PoisonError::into_inner));
         let hosts: BTreeSet<_> = all.into_iter().map(Drop::host).collect();
@@ -235,7 +238,7 @@ impl std::ops::Drop for Hosts {
     }
 }
 
-/// Runs something on a thread of its own whose network is that of a namespace. What it opens stays there.
+/// Runs `act` on a new thread in a network namespace. Sockets that it opens stay in that namespace.
 fn inside<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> Result<T> {
     let file = File::open(format!("/run/netns/{name}")).context("the namespace is gone")?;
     std::thread::scope(|scope| {
@@ -247,7 +250,7 @@ fn inside<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> Result<T> {
     })
 }
 
-/// A socket that the filter takes for the relay's.
+/// Creates a socket with `PROXY_MARK`.
 fn marked() -> std::io::Result<TcpStream> {
     use nix::sys::socket::{AddressFamily, SockFlag, SockType, setsockopt, socket, sockopt::Mark};
     let flags = SockFlag::SOCK_CLOEXEC;
@@ -269,7 +272,7 @@ mod tests {
     /// The timeout of a connection that is expected to succeed.
     const LONG: Duration = Duration::from_secs(20);
 
-    /// What host 2 says to a client of host 1.
+    /// Connects from host 1 to host 2 and returns the greeting.
     fn hello(hosts: &Hosts, timeout: Duration) -> Result<String> {
         let address = SocketAddr::from((hosts.ip(2), PORT));
         inside(&hosts.name(1), || {

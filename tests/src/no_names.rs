@@ -1,4 +1,5 @@
-//! A name server that knows no name, and says so at once: mail of strangers is judged without waiting.
+//! A DNS server that immediately answers every query with NXDOMAIN, so that external mail is
+//! filtered without DNS timeouts.
 
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -7,7 +8,7 @@ use std::{
 
 use anyhow::Result;
 
-/// Starts one on loopback; it ends with the process.
+/// Starts the server on loopback. It runs until the process exits.
 pub fn no_names() -> Result<SocketAddr> {
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     let address = socket.local_addr()?;
@@ -22,7 +23,7 @@ pub fn no_names() -> Result<SocketAddr> {
     Ok(address)
 }
 
-/// NXDOMAIN (RFC 1035 §4.1.1) with the question of the query alone.
+/// Builds an NXDOMAIN response (RFC 1035 §4.1.1) that contains only the query's question.
 fn unknown(query: &[u8]) -> Option<Vec<u8>> {
     let (header, rest) = query.split_at_checked(12)?;
     let name = rest.iter().position(|byte| *byte == 0)?;

@@ -1,4 +1,4 @@
-//! A real node: the program, started on free loopback ports in a folder of its own.
+//! A test node: the server binary, started on free loopback ports with its own data directory.
 
 use std::{
     collections::BTreeMap,
@@ -13,13 +13,13 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 
-/// Longest wait for a node to serve or to stop.
+/// The timeout for a node to start serving or to stop.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Password of all users of a [`TestNode`].
+/// The password of all users of a [`TestNode`].
 pub const PASSWORD: &str = "Correct-Horse-9-Battery";
 
-/// Users of a [`TestNode`]: `admin` is a full administrator.
+/// The users of a [`TestNode`]. `admin` is a full administrator.
 pub const USERS: &[&str] = &["admin", "anna", "bob", "chen"];
 
 /// The server binary under test. `tests/tools/build-server` builds it from the current tree, and nextest runs that script before
@@ -33,52 +33,53 @@ pub fn program() -> PathBuf {
     path.expect("POSTHOUSE_BINARY is not set: run system tests with `cargo nextest run`").into()
 }
 
-/// How to start a node.
+/// The options for starting a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeOptions {
-    /// Put before the program: `faketime -f +10m`, `lab-exec mail`, for instance.
+    /// A command that wraps the server process, such as `faketime -f +10m` or `lab-exec mail`.
     pub wrapper: Vec<String>,
-    /// Put before all of that and before the command line: where both run.
+    /// A prefix for both the wrapped server and CLI commands, which determines where they run.
     pub enter: Vec<String>,
-    /// Environment variables.
+    /// Additional environment variables.
     pub environment: Vec<(String, String)>,
     /// Text to append to the answers file.
     pub more_answers: String,
-    /// Text of `node.toml` to start with.
+    /// The initial contents of `node.toml`.
     pub node_toml: Option<String>,
-    /// Where to keep the data; a fresh temporary folder if left out.
+    /// The data directory. Defaults to a new temporary directory.
     pub data: Option<PathBuf>,
-    /// `--listen`; `free` if left out.
+    /// The value of `--listen`. Defaults to `free`.
     pub listen: Option<&'static str>,
-    /// Start without answers: the node waits for set-up.
+    /// Whether to start without an answers file, so that the node waits for set-up.
     pub no_answers: bool,
-    /// Host name; `mail.example.test` if left out.
+    /// The host name. Defaults to `mail.example.test`.
     pub host: Option<String>,
-    /// Site; the usual one if left out.
+    /// The site. Defaults to the server's default site.
     pub site: Option<String>,
-    /// Code of an invite: the node joins a cluster.
+    /// An invite code with which the node joins a cluster.
     pub join: Option<String>,
-    /// Address (`host:port`) under which other nodes reach it; only with `join`.
+    /// The address (`host:port`) at which other nodes reach this one. Only used with `join`.
     pub link: Option<String>,
 }
 
-/// A running node. Dropped: killed, and its folder removed.
+/// A running node. Dropping it kills the process and removes its temporary directory.
 pub struct TestNode {
     child: Option<Child>,
     folder: tempfile::TempDir,
     data: PathBuf,
     options: NodeOptions,
-    /// Where each service listens, by its name in `node.toml`.
+    /// The listen address of each service, by its name in `node.toml`.
     pub ports: BTreeMap<String, SocketAddr>,
 }
 
 impl TestNode {
-    /// A node with [`USERS`], group `team` (all but admin), alias `info*` → anna, bob, in `example.test`.
+    /// Starts a node for `example.test` with [`USERS`], the group `team` (all users but admin) and
+    /// the alias `info*` for anna and bob.
     pub fn start() -> Result<Self> {
         Self::with(NodeOptions::default())
     }
 
-    /// A node as `options` say.
+    /// Starts a node with `options`.
     pub fn with(options: NodeOptions) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let data = options.data.clone().unwrap_or_else(|| folder.path().join("data"));
@@ -142,7 +143,7 @@ impl TestNode {
         })
     }
 
-    /// Starts the program again after [`TestNode::kill`] or [`TestNode::stop`], on the same data.
+    /// Restarts the server on the same data after [`TestNode::kill`] or [`TestNode::stop`].
     pub fn spawn(&mut self) -> Result<()> {
         self.launch()?;
         self.wait_until_serving()
@@ -195,7 +196,7 @@ impl TestNode {
         }
     }
 
-    /// Reads again where the services listen: after set-up there are more.
+    /// Waits until the services that start after set-up are listening, and reads their addresses.
     pub fn wait_for_services(&mut self) -> Result<()> {
         let deadline = Instant::now() + PATIENCE;
         while self.ports.len() < 2 {
@@ -207,33 +208,33 @@ impl TestNode {
         Ok(())
     }
 
-    /// Reads again where the services listen: a node that started anew may use other ports.
+    /// Rereads the listen addresses, because a restarted node may use other ports.
     pub fn find_services(&mut self) -> Result<()> {
         self.ports.clear();
         self.wait_for_services()
     }
 
-    /// Where a service listens.
+    /// Returns the listen address of a service.
     pub fn port(&self, name: &str) -> SocketAddr {
         self.ports[name]
     }
 
-    /// Data folder.
+    /// Returns the data directory.
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// A folder of this node's test for other files.
+    /// Returns a temporary directory for the test's other files.
     pub fn scratch(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Certificate of the node's CA (PEM).
+    /// Returns the path of the node's CA certificate (PEM).
     pub fn ca(&self) -> PathBuf {
         self.data.join("tls/ca.pem")
     }
 
-    /// Process id.
+    /// Returns the process id, or 0 if the node is not running.
     pub fn pid(&self) -> u32 {
         self.child.as_ref().map_or(0, Child::id)
     }
@@ -242,22 +243,21 @@ impl TestNode {
         self.folder.path().join("node.log")
     }
 
-    /// Everything that the node has printed so far.
+    /// Returns the node's output so far.
     pub fn log(&self) -> String {
         fs::read_to_string(self.log_path()).unwrap_or_default()
     }
 
-    /// Whether it runs.
     pub fn is_running(&self) -> bool {
         self.child.is_some()
     }
 
-    /// How the next start differs.
+    /// Returns the options for the next start.
     pub fn options_mut(&mut self) -> &mut NodeOptions {
         &mut self.options
     }
 
-    /// Sends a signal that the process survives.
+    /// Sends a signal that does not terminate the process.
     pub fn send(&self, signal: nix::sys::signal::Signal) -> Result<()> {
         ensure!(self.is_running(), "the node does not run");
         Ok(nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.pid() as i32), signal)?)
@@ -278,12 +278,12 @@ impl TestNode {
         }
     }
 
-    /// Kills the node as kill -9 does.
+    /// Kills the node with SIGKILL.
     pub fn kill(&mut self) -> Result<ExitStatus> {
         self.signal(nix::sys::signal::Signal::SIGKILL)
     }
 
-    /// Stops the node as systemd does, and waits.
+    /// Stops the node with SIGTERM, as systemd does, and waits for it to exit.
     pub fn stop(&mut self) -> Result<ExitStatus> {
         self.signal(nix::sys::signal::Signal::SIGTERM)
     }
@@ -305,7 +305,8 @@ impl TestNode {
         }
     }
 
-    /// Gives a node that does not run another disk: nothing but how the machine is reached.
+    /// Simulates a disk replacement on a stopped node. Only the machine's network settings in
+    /// `node.toml` are preserved.
     pub fn empty(&self) -> Result<()> {
         let text = std::fs::read_to_string(self.data.join("node.toml"))?;
         let machine =
@@ -316,7 +317,7 @@ impl TestNode {
         Ok(std::fs::write(self.data.join("node.toml"), text.join("\n"))?)
     }
 
-    /// Runs the command line against this node.
+    /// Runs a CLI command against this node.
     pub fn command<I, S>(&self, arguments: I) -> Result<Output>
     where
         I: IntoIterator<Item = S>,
@@ -329,7 +330,7 @@ impl TestNode {
         Ok(command.stdin(Stdio::null()).output()?)
     }
 
-    /// Runs the command line with `--json` and returns the answer.
+    /// Runs a CLI command with `--json` and returns the parsed output.
     pub fn json<I, S>(&self, arguments: I) -> Result<serde_json::Value>
     where
         I: IntoIterator<Item = S>,
@@ -344,7 +345,7 @@ impl TestNode {
     }
 }
 
-/// Whether a process ended by SIGKILL.
+/// Returns whether a process was terminated by SIGKILL.
 pub fn was_killed(status: ExitStatus) -> bool {
     status.signal() == Some(9)
 }
@@ -352,7 +353,8 @@ pub fn was_killed(status: ExitStatus) -> bool {
 impl Drop for TestNode {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // Some wrappers pass SIGTERM on and some do not; SIGKILL would leave the program behind.
+            // Not all wrappers forward SIGTERM, and killing only the wrapper would leave the server
+            // running.
             let pid = nix::unistd::Pid::from_raw(child.id() as i32);
             let below = if self.options.wrapper.is_empty() { vec![] } else { below(pid) };
             if !self.options.wrapper.is_empty() {
@@ -373,7 +375,7 @@ impl Drop for TestNode {
     }
 }
 
-/// What a process has started, and what that has.
+/// Returns all descendants of a process.
 fn below(pid: nix::unistd::Pid) -> Vec<nix::unistd::Pid> {
     let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
     let children = children.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Packages for Node.js that tests use.
+//! Installs the Node.js packages that the tests use.
 
 use std::{
     fs,
@@ -8,12 +8,13 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// The folder of the scripts that use them.
+/// Returns the directory of the scripts that use the packages.
 pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("browser")
 }
 
-/// Installs them, once: tests run in processes of their own.
+/// Installs the packages unless they are present. A file lock serialises the tests, which run in
+/// separate processes.
 pub fn install() -> Result<()> {
     let folder = folder();
     let lock = fs::File::open(folder.join("package.json"))?;

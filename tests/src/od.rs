@@ -1,5 +1,5 @@
-//! A stand-in for Open Directory on this machine: slapd with two directories (Open Directory, and an ordinary one) and an MIT KDC
-//! with a realm for each, in namespaces of their own. The work is done by `tests/lab/od-up`.
+//! A lab that simulates Open Directory: slapd with two directories (Open Directory and a generic
+//! one) and an MIT KDC with a realm for each, in their own namespaces. `tests/lab/od-up` starts it.
 
 use std::{
     collections::BTreeMap,
@@ -13,55 +13,55 @@ use serde::Deserialize;
 
 use crate::holder::{self, Holder, feed};
 
-/// One of the directories.
+/// One of the lab's two directories.
 #[derive(Clone, Debug, Deserialize)]
 pub struct OdDirectory {
-    /// Its DNS name.
+    /// The DNS domain.
     pub domain: String,
-    /// Its Kerberos realm.
+    /// The Kerberos realm.
     pub realm: String,
-    /// Its suffix.
+    /// The directory suffix.
     pub base: String,
-    /// Distinguished name of the account for reading.
+    /// The DN of the read-only bind account.
     pub reader: String,
-    /// Distinguished name of the one who may change everything.
+    /// The DN of the directory administrator.
     pub admin: String,
 }
 
-/// Names, addresses and files of a lab (its `lab.json`).
+/// The names, addresses and files of a lab, read from its `lab.json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct OdInfo {
-    /// Folder of the lab.
+    /// The lab's working directory.
     pub folder: PathBuf,
-    /// Host name of the directory.
+    /// The host name of the directory server.
     pub host: String,
-    /// A second name of it.
+    /// A second host name of the directory server.
     pub host2: String,
-    /// Its address.
+    /// The IP address of the directory server.
     pub ip: String,
-    /// Host name of the server under test; nobody has made service principals for it.
+    /// The host name of the server under test. No service principals exist for it initially.
     pub mail_host: String,
-    /// Its address.
+    /// The IP address of `mail_host`.
     pub mail_ip: String,
-    /// Password of the accounts for reading.
+    /// The password of the read-only bind accounts.
     pub reader_password: String,
-    /// Password of the administrators, `diradmin` of Open Directory's realm among them.
+    /// The password of the administrators, including `diradmin` in the Open Directory realm.
     pub admin_password: String,
-    /// Certificate authority of the directory (PEM).
+    /// The directory's CA certificate (PEM).
     pub ca: PathBuf,
-    /// One that signed nothing here.
+    /// A CA certificate that has signed nothing in the lab.
     pub other_ca: PathBuf,
-    /// krb5.conf, for use outside of the lab's host.
+    /// The krb5.conf for use outside the lab's host.
     pub krb5_conf: PathBuf,
-    /// Open Directory.
+    /// The Open Directory instance.
     pub od: OdDirectory,
-    /// An ordinary directory.
+    /// The generic LDAP directory.
     pub corp: OdDirectory,
-    /// Passwords by `uid` (Open Directory) or `uid@corp`.
+    /// The passwords by `uid` (Open Directory) or `uid@corp`.
     pub passwords: BTreeMap<String, String>,
 }
 
-/// A running lab. Dropping it ends every process of it and removes its folder.
+/// A running lab. Dropping it stops all its processes and removes its working directory.
 #[derive(Debug)]
 pub struct OdLab {
     info: OdInfo,
@@ -77,18 +77,19 @@ impl Deref for OdLab {
 }
 
 impl OdLab {
-    /// Starts a lab. Needs root and the packages of `tests/lab/packages.txt`.
+    /// Starts a lab. Requires root and the packages in `tests/lab/packages.txt`.
     pub fn start_blocking() -> Result<Self> {
         let (holder, info) = Holder::start("od-up", &[])?;
         Ok(Self { info, holder })
     }
 
-    /// A command that will run in the lab's host; it ends when the handle of the running child is dropped.
+    /// Prepares a command that runs in the lab's host. The process is killed when its handle is
+    /// dropped.
     pub fn exec(&self, command: impl AsRef<std::ffi::OsStr>) -> tokio::process::Command {
         self.holder.exec("mail", command)
     }
 
-    /// Changes a directory by LDIF (`ldapmodify` syntax) as its administrator.
+    /// Applies LDIF in `ldapmodify` syntax as the directory's administrator.
     pub async fn modify(&self, directory: &OdDirectory, ldif: &str) -> Result<()> {
         let mut command = self.exec("ldapmodify");
         command.args(["-c", "-x", "-H", &format!("ldap://{}", self.ip)]);
@@ -97,7 +98,7 @@ impl OdLab {
         Ok(())
     }
 
-    /// Runs a command line as root on the KDC of Open Directory, in this folder.
+    /// Runs a shell command as root on the Open Directory KDC, in the directory `folder`.
     pub async fn on_kdc(&self, line: &str, folder: &Path) -> Result<()> {
         let mut shell = self.exec("sh");
         shell.args(["-c", line]).current_dir(folder);
@@ -108,7 +109,7 @@ impl OdLab {
         Ok(())
     }
 
-    /// Gets a ticket; returns the value for `KRB5CCNAME`.
+    /// Obtains a ticket and returns the value for `KRB5CCNAME`.
     pub async fn kinit(&self, principal: &str, password: &str) -> Result<String> {
         let name = principal.replace(['@', '/'], "-");
         let ccache = format!("FILE:{}", self.folder.join("cc").join(name).display());
@@ -118,16 +119,17 @@ impl OdLab {
         Ok(ccache)
     }
 
-    /// The directory goes away (its port refuses), or comes back.
+    /// Starts or stops slapd. While it is stopped, connections are refused.
     pub async fn slapd(&self, up: bool) -> Result<()> {
         self.holder.script("od-slapd", &[if up { "start" } else { "stop" }]).await
     }
 }
 
-/// Starts a lab and runs a test in it, on a runtime whose threads are all inside the lab's host.
+/// Starts a lab and runs a test on a runtime whose threads are all inside the lab's host.
 ///
 /// # Panics
-/// If the lab does not start or the test fails.
+///
+/// Panics if the lab does not start or the test fails.
 pub fn run<F, Fut>(test: F)
 where
     F: FnOnce(OdLab) -> Fut + Send + 'static,

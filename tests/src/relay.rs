@@ -1,9 +1,10 @@
-//! Links between nodes that are slow, lossy, narrow or cut: a relay in user space, one for every pair of nodes and
-//! direction, because the kernel cannot be relied on to delay packets.
+//! A user-space TCP proxy that makes the links between nodes slow, lossy, bandwidth-limited or
+//! partitioned, for each pair of nodes and direction. It is used because the kernel cannot be
+//! relied on to delay packets.
 //!
-//! TCP hides loss: what a lost packet does to a stream is a wait for its retransmission, and that is what
-//! [`Link::stall`] does. [`Link::dark`] swallows everything and says nothing, as a cut cable does;
-//! [`Relay::reset`] breaks connections aloud.
+//! TCP turns a lost packet into a wait for its retransmission, which [`LinkConditions::stall`]
+//! simulates. [`LinkConditions::blackhole`] silently blocks all traffic, like a cut cable, whereas
+//! [`LinkProxy::reset`] aborts connections with an error.
 
 use std::{
     collections::HashMap,
@@ -24,54 +25,58 @@ mod whose;
 
 pub use whose::Pids;
 
-/// How what a node sends reaches another one.
+/// The network conditions from one node to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Link {
-    /// Time on the way.
+    /// The one-way delay.
     pub delay: Duration,
-    /// Up to this much more, at random; nothing overtakes.
+    /// The maximum random additional delay. Data is never reordered.
     pub jitter: Duration,
-    /// Probability that a piece of up to 16 KiB waits for [`Link::RETRANSMISSION`] as if it had been lost.
+    /// The probability that a chunk of up to 16 KiB is delayed by
+    /// [`LinkConditions::RETRANSMISSION_DELAY`], as if it had been lost.
     pub stall: f64,
-    /// Bytes a second; 0 is without limit.
+    /// The bandwidth in bytes per second. Zero means unlimited.
     pub rate: u64,
-    /// Nothing gets through, and nobody is told.
+    /// Whether all traffic is silently blocked.
     pub dark: bool,
 }
 
 impl Link {
-    /// What a lost packet costs, the usual minimum of Linux.
+    /// The delay that a lost packet causes, which is the usual minimum retransmission timeout on
+    /// Linux.
     pub const RETRANSMISSION: Duration = Duration::from_millis(200);
 
-    /// Nothing gets through.
+    /// A link that silently blocks all traffic.
     pub const DARK: Self =
         Self { delay: Duration::ZERO, jitter: Duration::ZERO, stall: 0.0, rate: 0, dark: true };
 
-    /// A link that takes this long.
+    /// Returns a link with this delay and jitter.
     pub fn slow(delay: Duration, jitter: Duration) -> Self {
         Self { delay, jitter, ..Self::default() }
     }
 }
 
-/// Makes sockets where a relay's connections shall begin, in another network namespace for instance.
+/// Creates the proxy's outgoing sockets, for example in another network namespace.
 pub type MakeSocket = Arc<dyn Fn() -> std::io::Result<StdStream> + Send + Sync>;
 
-/// Who opened a connection to the relay.
+/// Identifies the node that opened a connection to the proxy.
 #[derive(Clone)]
 pub enum Source {
-    /// Always this node.
+    /// All connections come from this node.
     Node(usize),
-    /// Whichever of these processes has the other end of the connection. Strangers are passed on as they come.
+    /// The source is the process that owns the other end of the connection. Connections from
+    /// unknown processes are forwarded without faults.
     Process(Pids),
 }
 
-/// Strangers (a node that joins) have a link of their own, which is always good.
+/// The node number for unknown processes, such as a joining node. Their link is never degraded.
 const STRANGER: usize = usize::MAX;
 
-/// The state of a link, and the number of resets so far, of which each ends what was open.
+/// The conditions of a link and the number of resets so far. Each reset aborts the open
+/// connections.
 type State = (Link, u64);
 
-/// All links of a cluster. Dropped: all connections end.
+/// The proxy for all links of a cluster. Dropping it closes all connections.
 pub struct Relay {
     runtime: Option<Runtime>,
     links: Arc<Links>,
@@ -92,7 +97,7 @@ impl Links {
 }
 
 impl Relay {
-    /// No links yet.
+    /// Creates a proxy without any listeners.
     pub fn new() -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -102,8 +107,8 @@ impl Relay {
         Ok(Self { runtime: Some(runtime), links: Arc::default() })
     }
 
-    /// Passes what arrives at `listener` on to `target`, which is node `to`. `socket` makes the sockets
-    /// of the connections to it; left out, they are ordinary ones.
+    /// Forwards the connections on `listener` to `target`, which is node `to`. If `socket` is
+    /// given, it creates the outgoing sockets.
     pub fn serve(
         &self,
         listener: StdListener,
@@ -133,30 +138,30 @@ impl Relay {
         Ok(())
     }
 
-    /// Changes how what `from` sends to `to` gets there, on open connections too.
+    /// Sets the conditions from `from` to `to`, including those of open connections.
     pub fn set(&self, from: usize, to: usize, link: Link) {
         self.links.with(from, to, |state| state.send_modify(|state| state.0 = link));
     }
 
-    /// Changes both directions between two nodes.
+    /// Sets the conditions in both directions between two nodes.
     pub fn set_both(&self, one: usize, other: usize, link: Link) {
         self.set(one, other, link);
         self.set(other, one, link);
     }
 
-    /// Breaks the open connections between two nodes.
+    /// Aborts the open connections between two nodes.
     pub fn reset(&self, one: usize, other: usize) {
         for (from, to) in [(one, other), (other, one)] {
             self.links.with(from, to, |state| state.send_modify(|state| state.1 += 1));
         }
     }
 
-    /// Breaks the open connections to a node of whom nobody knows who opened them.
+    /// Aborts the open connections to a node whose source is unknown.
     pub fn reset_strangers(&self, to: usize) {
         self.reset(STRANGER, to);
     }
 
-    /// Makes all links good again.
+    /// Restores the default conditions on all links.
     pub fn heal(&self) {
         let all = self.links.0.lock().unwrap_or_else(PoisonError::into_inner);
         for state in all.values() {
@@ -173,7 +178,7 @@ impl Drop for Relay {
     }
 }
 
-/// One connection from its begin to its end.
+/// Forwards one connection until it closes.
 async fn connection(
     links: &Links,
     near: TcpStream,
@@ -186,7 +191,7 @@ async fn connection(
     let from = from.unwrap_or(STRANGER);
     let (mut there, mut back) = (links.watch(from, to), links.watch(to, from));
     let resets = (there.borrow().1, back.borrow().1);
-    // SYN and its answer need both directions.
+    // The TCP handshake needs both directions.
     there.wait_for(|state| !state.0.dark).await?;
     back.wait_for(|state| !state.0.dark).await?;
     let far = match socket {

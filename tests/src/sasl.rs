@@ -1,6 +1,8 @@
-//! Small SASL clients and what carries them: each mechanism once, each protocol once, any two together.
+//! Minimal SASL clients and their transports. Each mechanism and each protocol is implemented once,
+//! and they can be combined freely.
 //!
-//! Written apart from the server's side on purpose, so that a mistake is not made twice in the same way.
+//! The clients deliberately share no code with the server, so that the same mistake is not made on
+//! both sides.
 
 mod carry;
 mod certificate;
@@ -24,27 +26,27 @@ pub use scram::Scram;
 pub use simple::{Basic, Bearer, External, Login, Plain};
 pub use spnego::Spnego;
 
-/// The client's side of an exchange.
+/// The client side of a SASL exchange.
 pub trait Client {
-    /// What is said before the server has said anything; `None` if the server speaks first.
+    /// Returns the initial response, or `None` if the server sends the first challenge.
     fn first(&mut self) -> Result<Option<Vec<u8>>>;
-    /// The answer to a challenge; empty if there is nothing more to say.
+    /// Returns the response to a challenge, which is empty if the client has nothing more to send.
     fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>>;
 }
 
-/// Which channel binding a client puts into its messages.
+/// The channel binding that a client puts into its messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Binding {
-    /// None.
+    /// No channel binding.
     None,
-    /// That of its connection.
+    /// The binding of the client's own connection.
     Right,
-    /// That of another one, as a relay would.
+    /// The binding of another connection, as in a relay attack.
     Wrong,
 }
 
 impl Binding {
-    /// The data, from that of the connection.
+    /// Returns the binding data to send, given the data of the real connection.
     pub fn of(self, right: &[u8]) -> Option<Vec<u8>> {
         match self {
             Self::None => None,

@@ -1,5 +1,5 @@
-//! What a run of faults found, kept from round to round so that a run can be resumed, and printed as the table of
-//! docs/reliability.md.
+//! The results of a fault injection run. They are saved after each round so that the run can be
+//! resumed, and are printed as the tables in docs/reliability.md.
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path};
 
@@ -11,58 +11,59 @@ use crate::{
     nemesis::Fault,
 };
 
-/// Sums over all rounds.
+/// The totals over all rounds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Scorecard {
-    /// First seed of the run.
+    /// The seed of the run.
     pub seed: u64,
-    /// Rounds that were judged; the next one has this number.
+    /// The number of checked rounds, which is also the number of the next round.
     pub rounds: u64,
-    /// Faults by kind.
+    /// The number of injected faults by kind.
     pub faults: BTreeMap<Fault, u64>,
-    /// Seconds of load.
+    /// The duration of the load in seconds.
     pub seconds: f64,
-    /// Operations.
+    /// The number of operations.
     pub operations: u64,
-    /// Messages acknowledged.
+    /// The number of acknowledged messages.
     pub acknowledged: u64,
-    /// Events with a guest that were acknowledged.
+    /// The number of acknowledged events with an attendee.
     #[serde(default)]
     pub meetings: u64,
-    /// Messages without a known outcome, and how many of them were there.
+    /// The number of messages with an unknown outcome, and how many of them were delivered.
     pub unknown: (u64, u64),
-    /// Messages refused for now, and how many of them were there.
+    /// The number of temporarily rejected messages, and how many of them were delivered.
     pub refused: (u64, u64),
-    /// Operations with a temporary error, a permanent one, and without an answer.
+    /// The numbers of operations with a temporary error, with a permanent error and without a
+    /// response.
     pub errors: (u64, u64, u64),
-    /// Register operations, and registers.
+    /// The numbers of register operations and of registers.
     pub registers: (u64, u64),
-    /// Longest time without an acknowledged delivery of each round, in milliseconds.
+    /// For each round, the longest time without an acknowledged delivery, in milliseconds.
     pub gaps: Vec<u64>,
-    /// Time until the cluster was whole after each round, in milliseconds.
+    /// For each round, the time until the cluster was healthy again, in milliseconds.
     pub healing: Vec<u64>,
-    /// Everything that must not happen, with the seed of its round.
+    /// All violations, each with the seed of its round.
     pub violations: Vec<(u64, Violation)>,
-    /// Faults that could not be injected, and why.
+    /// The errors of rounds that could not be completed.
     pub failures: Vec<String>,
 }
 
 impl Scorecard {
-    /// One that was kept, or a new one with a seed.
+    /// Loads the saved scorecard if it has this seed, and creates a new one otherwise.
     pub fn load(path: &Path, seed: u64) -> Self {
         let kept = fs::read_to_string(path).ok().and_then(|text| serde_json::from_str(&text).ok());
         kept.filter(|kept: &Self| kept.seed == seed)
             .unwrap_or_else(|| Self { seed, ..Self::default() })
     }
 
-    /// Keeps it.
+    /// Saves the scorecard by atomically replacing the file.
     pub fn save(&self, path: &Path) -> Result<()> {
         let new = path.with_extension("new");
         fs::write(&new, serde_json::to_string_pretty(self)?)?;
         Ok(fs::rename(new, path)?)
     }
 
-    /// Adds a round.
+    /// Adds the results of a round.
     pub fn add(&mut self, seed: u64, faults: &[Fault], seconds: f64, verdict: Verdict) {
         self.rounds += 1;
         self.seconds += seconds;
@@ -81,7 +82,7 @@ impl Scorecard {
         self.violations.extend(verdict.violations.into_iter().map(|found| (seed, found)));
     }
 
-    /// Faults in all.
+    /// Returns the total number of injected faults.
     pub fn total(&self) -> u64 {
         self.faults.values().sum()
     }
@@ -90,7 +91,7 @@ impl Scorecard {
         self.violations.iter().filter(|(_, found)| found.kind == kind).count()
     }
 
-    /// The tables, in Markdown.
+    /// Formats the results as Markdown tables.
     pub fn markdown(&self) -> String {
         let mut text = String::from("| fault | injected |\n| --- | ---: |\n");
         for (fault, count) in &self.faults {
@@ -147,7 +148,7 @@ impl Scorecard {
         text
     }
 
-    /// What was found, for a person; empty if nothing was.
+    /// Returns a human-readable list of violations and failures, which is empty if there are none.
     pub fn findings(&self) -> String {
         let mut text = String::new();
         for (seed, found) in self.violations.iter().take(30) {
@@ -165,7 +166,7 @@ fn add(sum: &mut (u64, u64), more: (u64, u64)) {
     sum.1 += more.1;
 }
 
-/// Median, 99th percentile and maximum of milliseconds, in seconds.
+/// Formats the median, 99th percentile and maximum of millisecond values as seconds.
 pub fn spread(millis: &[u64]) -> String {
     let mut sorted = millis.to_vec();
     sorted.sort_unstable();
@@ -176,7 +177,7 @@ pub fn spread(millis: &[u64]) -> String {
     format!("{:.2} s, {:.2} s, {:.2} s", at(0.5), at(0.99), at(1.0))
 }
 
-/// Puts a text between two marks of a file, instead of what stood there.
+/// Replaces the text between two markers.
 pub fn replace_between(text: &str, begin: &str, end: &str, new: &str) -> Option<String> {
     let from = text.find(begin)? + begin.len();
     let to = from + text[from..].find(end)?;

@@ -1,4 +1,5 @@
-//! Sign-on by itself, in this process: a directory with users of the lab mapped and the lab's keytab, and a client that speaks tokens.
+//! Runs authentication in the test process, without a server. The fixture has a directory with
+//! mapped lab users and the lab's keytab, and a GSSAPI client supplies the tokens.
 
 use std::{net::IpAddr, process::Stdio};
 
@@ -20,32 +21,30 @@ use tokio::{
 
 use crate::lab::AdLab;
 
-/// A node with users of the lab mapped, and the lab's keytab in use.
+/// An in-process authenticator that maps lab users and uses the lab's keytab.
 pub struct Site {
-    /// Sign-on.
     pub auth: Authenticator,
-    /// The directory.
     pub directory: Directory,
     domain: DomainId,
-    /// The lab as a source.
+    /// The directory source for the lab.
     pub source: SourceSpec,
     _node: Node,
     _folder: tempfile::TempDir,
 }
 
-/// Who changes things in tests.
+/// Returns the actor of changes made by tests.
 pub fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-/// A site of the lab.
+/// Creates a fixture for the lab.
 pub async fn site(lab: &AdLab) -> Result<Site> {
     let folder = tempfile::tempdir()?;
     let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
     let node = Node::open(Environment::real(), options).await?;
     let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
-    // as nodes agree that all have this program
+    // The level is raised as it would be once all nodes run this release.
     directory.change(actor(), Change::SetLevel(posthouse_cluster::LEVEL)).await?;
     let domain = DomainId(fresh_id());
     let name = "example.test".to_owned();
@@ -106,44 +105,44 @@ impl Site {
         Ok(account)
     }
 
-    /// Makes or replaces an account.
+    /// Creates or replaces an account.
     pub async fn put(&self, account: &Account) -> Result<()> {
         let change = Change::PutAccount(Box::new(account.clone()));
         Ok(self.directory.change(actor(), change).await?)
     }
 
-    /// Changes the source.
+    /// Modifies the directory source.
     pub async fn put_source(&mut self, edit: impl FnOnce(&mut SourceSpec)) -> Result<()> {
         edit(&mut self.source);
         let change = Change::PutSource(Box::new(self.source.clone()));
         Ok(self.directory.change(actor(), change).await?)
     }
 
-    /// Sets a setting.
+    /// Changes a setting.
     pub async fn set(&self, name: &str, value: &str) -> Result<()> {
         let change = SettingChange { name: name.into(), value: Some(value.into()) };
         Ok(self.directory.change(actor(), Change::Set(change)).await?)
     }
 
-    /// Signs on with a password.
+    /// Authenticates with a password.
     pub async fn password(&self, name: &str, password: &str) -> Result<Identity, Reason> {
         self.auth.password(name, password, &origin(Service::Imap)).await
     }
 
-    /// Everything that `auth explain` would say of the newest failure.
+    /// Returns the findings and remedies that `auth explain` would print for the latest failure.
     pub fn explanation(&self) -> String {
         let newest = self.auth.failures(None, 1).into_iter().next();
         newest.map(|f| [f.findings, f.remedies].concat().join(" ")).unwrap_or_default()
     }
 }
 
-/// A connection under TLS.
+/// Returns the origin of a TLS connection.
 pub fn origin(service: Service) -> Origin {
     let address = IpAddr::from([10, 77, 0, 1]);
     Origin::new(service, address).under_tls(TlsFacts::default())
 }
 
-/// A client program and the lines that it speaks.
+/// A GSSAPI client process that exchanges base64 tokens as lines.
 pub struct Client {
     child: Child,
     lines: tokio::io::Lines<BufReader<tokio::process::ChildStdout>>,
@@ -164,13 +163,13 @@ impl Client {
         Ok(Self { child, lines })
     }
 
-    /// What the client says.
+    /// Reads the client's next token.
     pub async fn hear(&mut self) -> Result<Vec<u8>> {
         let line = self.lines.next_line().await?.context("the client said nothing")?;
         Ok(STANDARD.decode(line.trim().trim_matches('.'))?)
     }
 
-    /// Says something to the client.
+    /// Sends a token to the client.
     pub async fn say(&mut self, token: &[u8]) -> Result<()> {
         let line = format!("{}\n", STANDARD.encode(token));
         let line = if token.is_empty() { ".\n".to_owned() } else { line };
@@ -178,14 +177,14 @@ impl Client {
     }
 }
 
-/// Python in the lab's mail host, with these tickets.
+/// Prepares a Python command in the lab's mail host, with this credential cache.
 pub fn python(lab: &AdLab, ccache: &str) -> Command {
     let mut command = lab.exec("mail", "/usr/bin/python3");
     command.env("KRB5CCNAME", ccache);
     command
 }
 
-/// One whole exchange between the client program and our side.
+/// Runs a complete exchange between the client process and the authenticator.
 pub async fn exchange(
     site: &Site,
     mechanism: &str,

@@ -1,4 +1,4 @@
-//! Small blocking clients, for tests that care about every byte.
+//! Minimal blocking protocol clients, for tests that need control over every byte.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -14,19 +14,19 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, pem::PemObject},
 };
 
-/// Longest wait for a byte.
+/// The default timeout for connecting, reading and writing.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A stream in clear or under TLS.
+/// A cleartext or TLS stream.
 pub trait Stream: Read + Write + Send {}
 impl<T: Read + Write + Send> Stream for T {}
 
-/// A dialogue in lines.
+/// A connection for a line-based protocol.
 pub struct Lines {
     stream: BufReader<Box<dyn Stream>>,
 }
 
-/// TLS that trusts a CA.
+/// Returns a TLS client configuration that trusts the given CA.
 pub fn tls_config(ca: &Path) -> Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(ca)?)?;
@@ -59,23 +59,23 @@ fn connect(address: SocketAddr, patience: Duration) -> Result<TcpStream> {
 }
 
 impl Lines {
-    /// In clear.
+    /// Connects without TLS.
     pub fn plain(address: SocketAddr) -> Result<Self> {
         Self::plain_within(address, PATIENCE)
     }
 
-    /// As [`Lines::plain`]; waits so long for each byte.
+    /// Works like [`LineStream::plain`], with a custom I/O timeout.
     pub fn plain_within(address: SocketAddr, patience: Duration) -> Result<Self> {
         let stream: Box<dyn Stream> = Box::new(connect(address, patience)?);
         Ok(Self { stream: BufReader::new(stream) })
     }
 
-    /// Under TLS from the first byte; the certificate is for `localhost`.
+    /// Connects with implicit TLS and verifies the certificate for `localhost`.
     pub fn tls(address: SocketAddr, ca: &Path) -> Result<Self> {
         Self::tls_within(address, &tls_config(ca)?, PATIENCE)
     }
 
-    /// As [`Lines::tls`]; waits so long for each byte.
+    /// Works like [`LineStream::tls`], with a custom I/O timeout.
     pub fn tls_within(
         address: SocketAddr,
         config: &Arc<ClientConfig>,
@@ -87,20 +87,21 @@ impl Lines {
         Ok(Self { stream: BufReader::new(stream) })
     }
 
-    /// Sends bytes as they are.
+    /// Sends raw bytes.
     pub fn send(&mut self, bytes: &[u8]) -> Result<()> {
         self.stream.get_mut().write_all(bytes)?;
         Ok(self.stream.get_mut().flush()?)
     }
 
-    /// Reads a line without its end.
+    /// Reads a line and strips the line ending.
     pub fn line(&mut self) -> Result<String> {
         let mut line = Vec::new();
         ensure!(self.stream.read_until(b'\n', &mut line)? > 0, "the connection was closed");
         Ok(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    /// Whether the server has closed the connection (waits for it).
+    /// Waits for the server to close the connection, and returns whether it did so before the
+    /// timeout.
     pub fn is_closed(&mut self) -> bool {
         let mut rest = Vec::new();
         match self.stream.read_to_end(&mut rest) {
@@ -117,12 +118,12 @@ impl Lines {
 pub struct Smtp(pub Lines);
 
 impl Smtp {
-    /// Connects in clear and says EHLO.
+    /// Connects without TLS and sends EHLO.
     pub fn connect(address: SocketAddr) -> Result<Self> {
         Self::greet(Lines::plain(address)?)
     }
 
-    /// Waits for the greeting and says EHLO.
+    /// Waits for the greeting and sends EHLO.
     pub fn greet(lines: Lines) -> Result<Self> {
         let mut smtp = Self(lines);
         let greeting = smtp.reply()?;
@@ -132,7 +133,7 @@ impl Smtp {
         Ok(smtp)
     }
 
-    /// The last line of a reply.
+    /// Reads a reply and returns its last line.
     pub fn reply(&mut self) -> Result<String> {
         loop {
             let line = self.0.line()?;
@@ -148,7 +149,7 @@ impl Smtp {
         self.reply()
     }
 
-    /// Sends a message to one recipient and returns the reply to its end.
+    /// Sends a message to one recipient and returns the final reply.
     pub fn deliver(&mut self, to: &str, message: &str) -> Result<String> {
         for line in ["MAIL FROM:<sender@remote.example>".to_owned(), format!("RCPT TO:<{to}>")] {
             let reply = self.command(&line)?;
@@ -164,16 +165,16 @@ impl Smtp {
     }
 }
 
-/// An IMAP client under TLS.
+/// An IMAP client.
 pub struct Imap(pub Lines);
 
 impl Imap {
-    /// Connects and signs on.
+    /// Connects with implicit TLS and logs in.
     pub fn sign_on(address: SocketAddr, ca: &Path, user: &str, password: &str) -> Result<Self> {
         Self::enter(Lines::tls(address, ca)?, user, password)
     }
 
-    /// Waits for the greeting and signs on.
+    /// Waits for the greeting on an open connection and logs in.
     pub fn enter(lines: Lines, user: &str, password: &str) -> Result<Self> {
         let mut imap = Self(lines);
         let greeting = imap.0.line()?;
@@ -182,8 +183,8 @@ impl Imap {
         Ok(imap)
     }
 
-    /// Sends a command and returns everything up to the tagged answer, that included as the last line. Literals
-    /// are part of the lines that they stand in.
+    /// Sends a command and returns all response lines, ending with the tagged response. Literals
+    /// are inlined into their lines.
     pub fn command(&mut self, command: &str) -> Result<Vec<String>> {
         self.0.send(format!("t {command}\r\n").as_bytes())?;
         let mut lines = Vec::new();
@@ -203,7 +204,7 @@ impl Imap {
         }
     }
 
-    /// As [`Imap::command`]; anything but OK is an error.
+    /// Works like [`Imap::command`], but returns an error unless the result is OK.
     pub fn ok(&mut self, command: &str) -> Result<Vec<String>> {
         let lines = self.command(command)?;
         let last = lines.last().context("no answer")?;
@@ -213,7 +214,7 @@ impl Imap {
         Ok(lines)
     }
 
-    /// Message-IDs of all messages of a folder, in order.
+    /// Returns the Message-IDs of all messages in a folder, in sequence order.
     pub fn message_ids(&mut self, folder: &str) -> Result<Vec<String>> {
         let selected = self.ok(&format!("EXAMINE {folder}"))?;
         if selected.iter().any(|line| line == "* 0 EXISTS") {

@@ -1,4 +1,5 @@
-//! One connection to one service, without IO: what is sent, and what the answers mean (C706 §12, MS-RPCE §3.3).
+//! The sans-IO state machine of a DCE RPC association, which is one connection to one interface
+//! (C706 §12, MS-RPCE §3.3).
 
 use zeroize::Zeroizing;
 
@@ -9,43 +10,42 @@ use crate::{
     seal::Seal,
 };
 
-/// A service, or a way to write values.
+/// An RPC interface or a transfer syntax.
 pub(crate) struct Interface {
     pub(crate) uuid: &'static [u8; 16],
     pub(crate) version: u32,
 }
 
-/// NDR (C706 §14).
+/// The NDR transfer syntax (C706 §14).
 pub(crate) const NDR: Interface = Interface {
     uuid: b"\x04\x5d\x88\x8a\xeb\x1c\xc9\x11\x9f\xe8\x08\x00\x2b\x10\x48\x60",
     version: 2,
 };
-/// The endpoint mapper.
 pub(crate) const MAPPER: Interface = Interface {
     uuid: b"\x08\x83\xaf\xe1\x1f\x5d\xc9\x11\x91\xa4\x08\x00\x2b\x14\xa0\xfa",
     version: 3,
 };
-/// Netlogon.
 pub(crate) const NETLOGON: Interface = Interface {
     uuid: b"\x78\x56\x34\x12\x34\x12\xcd\xab\xef\x00\x01\x23\x45\x67\xcf\xfb",
     version: 1,
 };
 
-/// Longest answer, over all its parts: somebody in thousands of groups.
+/// The maximum size of a reassembled response. It allows for a user in thousands of groups.
 const MAX_ANSWER: usize = 256 << 10;
-/// Sealed data is filled up to blocks of this size.
+/// Sealed data is padded to a multiple of this size.
 const BLOCK: usize = 16;
-/// Faults that come before a call is looked at: access denied, and what the security provider says (MS-ERREF §2.2).
+/// The faults that occur before a call is dispatched: access denied, and a security package error
+/// (MS-ERREF §2.2).
 const REFUSED: [u32; 2] = [5, 1825];
 
-/// A connection that is bound to a service, or about to be.
+/// The state of a connection that is bound, or about to be bound, to an interface.
 pub(crate) struct Association {
     call: u32,
-    /// Longest message that the other side takes.
+    /// The maximum fragment size that the server accepts.
     limit: u16,
-    /// What protects calls.
+    /// The security context, if calls are sealed.
     seal: Option<Seal>,
-    /// Parts of an answer.
+    /// The response fragments received so far.
     parts: Vec<Zeroizing<Vec<u8>>>,
 }
 
@@ -54,13 +54,14 @@ impl Association {
         Self { call: 1, limit: MAX_FRAGMENT, seal, parts: Vec::new() }
     }
 
-    /// The first message. `names` says whose session key protects the rest (NL_AUTH_MESSAGE, MS-NRPC §2.2.1.3.1).
+    /// Builds the bind PDU. `auth_message` identifies the session key that protects later calls
+    /// (NL_AUTH_MESSAGE, MS-NRPC §2.2.1.3.1).
     pub(crate) fn bind(&self, service: &Interface, names: &[u8]) -> Result<Vec<u8>, Problem> {
         let mut body = Writer::default();
         body.u16(MAX_FRAGMENT);
         body.u16(MAX_FRAGMENT);
         body.u32(0);
-        // one service, in one way of writing
+        // The bind proposes one presentation context with one transfer syntax.
         body.u32(1);
         body.u16(0);
         body.u16(1);
@@ -83,7 +84,7 @@ impl Association {
         frame.encode(self.limit).ok_or(Problem::TooLong)
     }
 
-    /// What the other side says to [`Association::bind`].
+    /// Processes the server's response to [`Association::bind`].
     pub(crate) fn bound(&mut self, message: &[u8]) -> Result<(), Problem> {
         let damaged = || Problem::Malformed("a damaged answer to the first message");
         let frame = Frame::parse(message).filter(|frame| frame.call == self.call);
@@ -112,7 +113,7 @@ impl Association {
         Ok(())
     }
 
-    /// A call. `confounder` is random.
+    /// Builds a request PDU. `confounder` must be random.
     pub(crate) fn request(
         &mut self,
         number: u16,
@@ -135,7 +136,7 @@ impl Association {
         self.frame(kind::REQUEST, &body, Some(Trailer { padding, value: &signature }))
     }
 
-    /// Takes a message of an answer; gives the results of the call with the last one.
+    /// Processes one response fragment. Returns the reassembled stub data after the last fragment.
     pub(crate) fn answer(&mut self, message: &[u8]) -> Result<Option<Zeroizing<Vec<u8>>>, Problem> {
         let frame = Frame::parse(message).filter(|frame| frame.call == self.call);
         let frame = frame.ok_or(Problem::Malformed("a damaged message"))?;
@@ -166,7 +167,8 @@ impl Association {
         if frame.flags & LAST == 0 {
             return Ok(None);
         }
-        // never moved while it grows: there is a key in it
+        // The buffer is allocated at its full size, because it holds a key and a reallocation would
+        // leave an unwiped copy.
         let mut whole = Zeroizing::new(Vec::with_capacity(length));
         self.parts.drain(..).for_each(|part| whole.extend_from_slice(&part));
         Ok(Some(whole))

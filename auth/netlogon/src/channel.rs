@@ -1,4 +1,5 @@
-//! The secure channel to one controller: sockets, and nothing that is decided.
+//! The socket IO of the secure channel to one domain controller. The protocol logic is in other
+//! modules.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -23,56 +24,56 @@ use crate::{
     seal::{Seal, Side},
 };
 
-/// A firewall may forget connections that nothing came over for this long.
+/// The idle time after which a connection is discarded, because a firewall may have dropped its
+/// state.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Our machine account.
+/// The cluster's machine account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account {
-    /// sAMAccountName, with `$`.
+    /// The sAMAccountName, including the trailing `$`.
     pub name: String,
-    /// NetBIOS name of its domain.
+    /// The NetBIOS name of the account's domain.
     pub domain: String,
 }
 
 impl Account {
-    /// NetBIOS name of the computer.
+    /// Returns the NetBIOS name of the computer.
     pub(crate) fn computer(&self) -> &str {
         self.name.trim_end_matches('$')
     }
 
-    /// NL_AUTH_MESSAGE with both names (MS-NRPC §2.2.1.3.1).
+    /// Builds an NL_AUTH_MESSAGE with the NetBIOS domain and computer names (MS-NRPC §2.2.1.3.1).
     fn introduction(&self) -> Vec<u8> {
         let names = format!("{}\0{}\0", self.domain, self.computer());
         [&[0, 0, 0, 0, 3, 0, 0, 0], names.as_bytes()].concat()
     }
 }
 
-/// A controller, and where its endpoint mapper listens.
+/// The address of a domain controller's endpoint mapper.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Controller {
-    /// Name or address.
+    /// A host name or IP address.
     pub host: String,
-    /// Port.
     pub port: u16,
 }
 
 impl Controller {
-    /// Port of every endpoint mapper.
+    /// The well-known port of the endpoint mapper.
     const MAPPER: u16 = 135;
 
-    /// By name or address alone.
+    /// Creates a controller address with the well-known port.
     pub fn new(host: &str) -> Self {
         Self { host: host.to_owned(), port: Self::MAPPER }
     }
 
-    /// How it is called in questions; its address is no name.
+    /// Returns the server name for requests, or `None` if the host is an IP address.
     fn name(&self) -> Option<&str> {
         self.host.parse::<IpAddr>().is_err().then_some(&self.host)
     }
 }
 
-/// A connection that is bound to a service.
+/// A TCP connection that is bound to an RPC interface.
 struct Wire {
     stream: TcpStream,
     association: Association,
@@ -117,7 +118,7 @@ impl Wire {
     }
 }
 
-/// A session key that a controller has agreed to, and where it can be used.
+/// A session key negotiated with a controller, and the address of its Netlogon service.
 pub(crate) struct Channel {
     pub(crate) controller: Controller,
     pub(crate) account: Account,
@@ -126,8 +127,9 @@ pub(crate) struct Channel {
 }
 
 impl Channel {
-    /// Begins a session with the controller whose endpoint mapper `stream` leads to, with the first of `secrets` that it knows. A session
-    /// that the account had with it before ends.
+    /// Negotiates a session key with the controller whose endpoint mapper is connected to `stream`,
+    /// using the first of `secrets` that the controller accepts. This ends any earlier session of
+    /// the account with that controller.
     pub(crate) async fn open(
         stream: TcpStream,
         controller: Controller,
@@ -150,7 +152,8 @@ impl Channel {
             let answer = wire.call(call::SERVER_AUTHENTICATE3, &question).await?;
             match proven.finish(&answer) {
                 Ok(key) => return Ok(Self { controller, account, address, key }),
-                // one that is newer or older than what this controller has heard of
+                // This password may be newer or older than the one that has replicated to this
+                // controller, so the next one is tried.
                 Err(refused @ Problem::Status(_)) => problem = refused,
                 Err(other) => return Err(other),
             }
@@ -158,7 +161,7 @@ impl Channel {
         Err(problem)
     }
 
-    /// A connection that is protected by the session key.
+    /// Opens a connection that is sealed with the session key.
     pub(crate) async fn connect(&self) -> Result<Connection, Problem> {
         let stream = TcpStream::connect(self.address).await?;
         let association = Association::new(Some(Seal::new(self.key.clone(), Side::Client)));
@@ -167,7 +170,8 @@ impl Channel {
         Ok(Connection { wire, used: Instant::now() })
     }
 
-    /// Asks whether a response is right. After an error other than [`Problem::Status`] the connection is over, and also when this is dropped.
+    /// Asks the controller to validate an NTLM response. The connection is unusable after any error
+    /// other than [`ProtocolError::Status`], and also if this future is dropped.
     pub(crate) async fn logon(
         &self,
         connection: &mut Connection,
@@ -181,14 +185,14 @@ impl Channel {
     }
 }
 
-/// One connection of a channel, for one question at a time.
+/// A sealed connection of a secure channel. It carries one request at a time.
 pub(crate) struct Connection {
     wire: Wire,
     used: Instant,
 }
 
 impl Connection {
-    /// Whether the other side still listens, as far as is known without asking it.
+    /// Returns whether the connection still appears to be open, without sending anything.
     pub(crate) fn is_good(&self) -> bool {
         let waits = |error: std::io::Error| error.kind() == std::io::ErrorKind::WouldBlock;
         self.used.elapsed() < IDLE && self.wire.stream.try_read(&mut [0]).is_err_and(waits)

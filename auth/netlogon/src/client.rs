@@ -1,4 +1,4 @@
-//! Which controller is asked, over which connection, and whether once more.
+//! The Netlogon client: controller selection, session reuse and retries.
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
@@ -17,58 +17,65 @@ use crate::{
     resting::Resting,
 };
 
-/// Longest wait for a controller to take a connection,
+/// The timeout for the TCP connection to a controller.
 const CONNECT: Duration = Duration::from_secs(1);
-/// and for one that took it to prove itself.
+/// The timeout for establishing the secure channel after the connection is made.
 const OPEN: Duration = Duration::from_millis(1_500);
-/// Longest wait for an answer, which takes milliseconds: everybody else who signs on waits, too.
+/// The timeout for a logon response. A response normally takes milliseconds, and all other logins
+/// wait behind it.
 const JUDGE: Duration = Duration::from_secs(1);
-/// When there is no session with the first after this time, one with the next is begun beside it.
+/// If no session is established within this time, an attempt with the next controller starts in
+/// parallel.
 const HEDGE: Duration = Duration::from_millis(200);
 
-/// A future in a box.
 pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// What is needed to reach a controller. Only asked for when a session is begun.
+/// Supplies the parameters for establishing a secure channel. The secrets and controllers are
+/// requested only when a new session is needed.
 pub trait Way: Sync {
-    /// Who we are.
+    /// Returns the machine account.
     fn account(&self) -> Account;
-    /// NT hashes of the machine's passwords, the one that is most likely in force first.
+    /// Returns the NT hashes of the machine account's passwords, with the most likely current one
+    /// first.
     fn secrets(&self) -> Vec<Key>;
-    /// Whom to ask, in this order; the error says why there is nobody.
+    /// Returns the controllers in order of preference, or the reason why there are none.
     fn controllers(&self) -> Boxed<'_, Result<Vec<Controller>, String>>;
 }
 
-/// How long something may take.
+/// The deadlines of a logon request.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// By when a controller must be reached,
+    /// The deadline for establishing a session with a controller.
     pub reach: Instant,
-    /// and by when it must have answered.
+    /// The deadline for the controller's response.
     pub answer: Instant,
 }
 
-/// Keeps a session with one controller, and begins another one where that is lost. One machine account has one session: whoever else
-/// begins one with the same controller may put this one out.
+/// Maintains a session with one controller, and establishes a new one when it is lost. A machine
+/// account has only one session per controller, so another client that uses the same account can
+/// invalidate this one.
 #[derive(Default)]
 pub struct Client {
-    /// Whoever asks has it until the answer is there: one question at a time.
+    /// The current session. A caller holds the lock until its response arrives, so there is one
+    /// request at a time.
     held: Mutex<Option<Session>>,
     resting: Resting,
 }
 
-/// A session and its connection. There is one, ever: each connection counts its messages from zero with the same key, so whoever sits
-/// between could answer a question on a second one by an answer that he recorded on the first.
+/// A secure channel and its only connection. A second connection must never be opened: each
+/// connection numbers its messages from zero under the same key, so a man in the middle could
+/// replay a response from the first connection on the second.
 struct Session {
     channel: Channel,
     connection: Connection,
 }
 
 impl Client {
-    /// Lets a controller check a response. It sees it once: it counts failures.
+    /// Asks a controller to validate an NTLM response. The response is never evaluated twice,
+    /// because controllers count failures.
     ///
     /// # Errors
-    /// See [`Failure`].
+    /// See [`LogonError`].
     pub async fn logon(
         &self,
         way: &dyn Way,
@@ -82,7 +89,8 @@ impl Client {
         let mut put_out = false;
         loop {
             let reached = self.reach(held.take(), way, limits.reach).await;
-            // Put back only when its answer is there: a late one must not meet the next question.
+            // The session is put back only after its response has arrived, so that a late response
+            // cannot be matched to the next request.
             let mut session = reached.map_err(Failure::NotAsked)?;
             let answer = session.channel.logon(&mut session.connection, logon);
             match timeout_at(limits.answer.min(Instant::now() + JUDGE), answer).await {
@@ -96,7 +104,8 @@ impl Client {
                     *held = Some(session);
                     return Err(Failure::Refused(status));
                 }
-                // Another one with the same account may have put this session out: once more with a new one.
+                // Another client with the same account may have invalidated the session, so the
+                // request is retried once with a new session.
                 Ok(Err(problem)) if problem.is_of_session() => {
                     if put_out {
                         return Err(Failure::NotAsked(session.named(&problem)));
@@ -113,10 +122,11 @@ impl Client {
         }
     }
 
-    /// Which controller answers, the ones that were left alone included.
+    /// Establishes a new session, also trying controllers that are in backoff, and returns the
+    /// controller's host.
     ///
     /// # Errors
-    /// Why none does.
+    /// Returns the reason why no controller is available.
     pub async fn check(&self, way: &dyn Way, reach: Instant) -> Result<String, String> {
         let mut held = self.turn(reach).await?;
         self.resting.wake_all();
@@ -125,7 +135,7 @@ impl Client {
         Ok(held.insert(session).channel.controller.host.clone())
     }
 
-    /// Ends the session, if there is one, after the answer that it waits for.
+    /// Closes the current session, if there is one, after any pending response has arrived.
     pub async fn close(&self) {
         *self.held.lock().await = None;
     }
@@ -135,7 +145,8 @@ impl Client {
         turn.map_err(|_| "too many sign-ons wait for the domain controller".to_owned())
     }
 
-    /// The session that there is, if it is still good for this account, or a new one.
+    /// Returns the current session if it is still usable for this account, or else establishes a
+    /// new one.
     async fn reach(
         &self,
         held: Option<Session>,
@@ -151,13 +162,15 @@ impl Client {
         timeout_at(until, self.begin(way, account)).await.unwrap_or_else(late)
     }
 
-    /// Begins a session with the first controller that takes one. One that hangs holds up the next for [`HEDGE`] only.
+    /// Establishes a session with the first controller that accepts one. An unresponsive controller
+    /// delays the next attempt by only [`HEDGE_DELAY`].
     async fn begin(&self, way: &dyn Way, account: Account) -> Result<Session, String> {
         let mut problem = "there is no domain controller to ask".to_owned();
         let (mut opening, mut asked) = (JoinSet::new(), Vec::new());
         let secrets: Arc<[Key]> = way.secrets().into();
         let mut controllers = way.controllers().await?;
-        // whoever has not answered since it failed comes last, or those that hang would be asked in turns
+        // Controllers that have not responded since their last failure are tried last. Otherwise
+        // the unresponsive ones would be retried in rotation.
         controllers.sort_by_key(|controller| self.resting.knows(controller));
         for controller in controllers {
             match self.resting.why(&controller, Instant::now()) {
@@ -202,7 +215,7 @@ impl Session {
     }
 }
 
-/// After `wait`, a session.
+/// Establishes a session after `delay`.
 async fn open(
     wait: Duration,
     controller: Controller,

@@ -1,4 +1,5 @@
-//! What a session key is made of and what is made of it (MS-NRPC §3.1.4.3, §3.1.4.4), with AES only.
+//! Computes the session key and Netlogon credentials (MS-NRPC §3.1.4.3, §3.1.4.4). Only the AES
+//! variants are supported.
 
 use aes::{
     Aes128,
@@ -7,10 +8,10 @@ use aes::{
 use ring::hmac;
 use zeroize::{Zeroize, Zeroizing};
 
-/// A key of 16 bytes, wiped when dropped: the hash of a password, or what was made of it.
+/// A 16-byte key that is zeroed on drop: a password hash, or a key derived from one.
 pub type Key = Zeroizing<[u8; 16]>;
 
-/// AES-128 in the mode CFB with 8 bits (NIST SP 800-38A §6.3).
+/// AES-128 in 8-bit CFB mode (NIST SP 800-38A §6.3).
 pub(crate) struct Cfb8 {
     cipher: Aes128,
     register: [u8; 16],
@@ -27,7 +28,6 @@ impl Cfb8 {
         Self { cipher: Aes128::new((&**key).into()), register: start }
     }
 
-    /// What the next byte is mixed with.
     fn next(&self) -> u8 {
         let mut block = self.register;
         self.cipher.encrypt_block((&mut block).into());
@@ -55,7 +55,7 @@ impl Cfb8 {
     }
 }
 
-/// HMAC-SHA256 of parts one after another.
+/// Computes the HMAC-SHA256 of the concatenation of `parts`.
 pub(crate) fn hmac_sha256(key: &Key, parts: &[&[u8]]) -> Zeroizing<[u8; 32]> {
     let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key.as_slice()));
     parts.iter().for_each(|part| context.update(part));
@@ -64,7 +64,8 @@ pub(crate) fn hmac_sha256(key: &Key, parts: &[&[u8]]) -> Zeroizing<[u8; 32]> {
     tag
 }
 
-/// The session key of a pair of challenges; `secret` is the NT hash of the machine's password.
+/// Derives the session key from the two challenges. `secret` is the NT hash of the machine
+/// account's password.
 pub(crate) fn session_key(secret: &Key, client: &[u8; 8], server: &[u8; 8]) -> Key {
     let long = hmac_sha256(secret, &[client, server]);
     let mut key = Key::default();
@@ -72,7 +73,7 @@ pub(crate) fn session_key(secret: &Key, client: &[u8; 8], server: &[u8; 8]) -> K
     key
 }
 
-/// What proves that its sender has the session key.
+/// Computes the Netlogon credential, which proves possession of the session key.
 pub(crate) fn credential(key: &Key, challenge: &[u8; 8]) -> [u8; 8] {
     let mut credential = *challenge;
     Cfb8::new(key, [0; 16]).encrypt(&mut credential);
@@ -85,7 +86,7 @@ mod tests {
 
     #[test]
     fn cfb8_is_that_of_nist() {
-        // NIST SP 800-38A §F.3.7
+        // The test vector is from NIST SP 800-38A §F.3.7.
         let key = Key::new(*b"\x2b\x7e\x15\x16\x28\xae\xd2\xa6\xab\xf7\x15\x88\x09\xcf\x4f\x3c");
         let start = std::array::from_fn(|at| at as u8);
         let plain = *b"\x6b\xc1\xbe\xe2\x2e\x40\x9f\x96\xe9\x3d\x7e\x11\x73\x93\x17\x2a\xae\x2d";

@@ -1,39 +1,40 @@
-//! Where a service listens: the endpoint mapper's `ept_map` (C706 appendix O, MS-RPCE §2.2.1.2).
+//! Finds the Netlogon port with the endpoint mapper's `ept_map` call (C706 appendix O,
+//! MS-RPCE §2.2.1.2).
 
 use crate::{
     association::{Interface, NDR, NETLOGON},
     ndr::{Reader, Writer},
 };
 
-/// Number of the call.
+/// The opnum of `ept_map`.
 pub(crate) const MAP: u16 = 3;
-/// Most answers that are asked for.
+/// The maximum number of towers that are requested.
 const MAX_TOWERS: u32 = 4;
-/// Most floors of a tower that are looked at.
+/// The maximum number of floors that are parsed in one tower.
 const MAX_FLOORS: u16 = 8;
 
-/// What a floor is about (C706 appendix I).
+/// The protocol identifiers of tower floors (C706 appendix I).
 const UUID: u8 = 0x0d;
 const CONNECTION_ORIENTED: u8 = 0x0b;
 const TCP: u8 = 0x07;
 const IP: u8 = 0x09;
 
-/// Asks for Netlogon on TCP.
+/// Builds an `ept_map` request for Netlogon over TCP.
 pub(crate) fn question() -> Vec<u8> {
     let tower = tower(0);
     let mut writer = Writer::default();
-    writer.u32(0); // no object
+    writer.u32(0); // The object UUID is null.
     writer.pointer();
     writer.u32(tower.len() as u32);
     writer.u32(tower.len() as u32);
     writer.raw(&tower);
     writer.align(4);
-    writer.raw(&[0; 20]); // from the beginning
+    writer.raw(&[0; 20]); // A null context handle starts a new lookup.
     writer.u32(MAX_TOWERS);
     writer.finish()
 }
 
-/// A tower that leads to Netlogon on this port.
+/// Encodes a protocol tower for Netlogon on this port.
 pub(crate) fn tower(port: u16) -> Vec<u8> {
     let service = |Interface { uuid, version, .. }: &Interface| {
         let [low, high, ..] = version.to_le_bytes();
@@ -54,7 +55,7 @@ pub(crate) fn tower(port: u16) -> Vec<u8> {
     out
 }
 
-/// The first port in the answer.
+/// Returns the first TCP port in an `ept_map` response.
 pub(crate) fn port(answer: &[u8]) -> Option<u16> {
     let mut reader = Reader::new(answer);
     reader.take(20)?;
@@ -74,7 +75,7 @@ pub(crate) fn port(answer: &[u8]) -> Option<u16> {
 }
 
 fn tcp(tower: &[u8]) -> Option<u16> {
-    // nothing in here is aligned
+    // The fields of a tower are not aligned.
     let mut reader = Reader::new(tower);
     let floors = reader.array().map(u16::from_le_bytes)?;
     let mut part = || {

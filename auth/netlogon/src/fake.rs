@@ -1,4 +1,4 @@
-//! A domain controller that does what a test says.
+//! A scriptable fake domain controller for tests.
 
 use std::{
     collections::VecDeque,
@@ -24,37 +24,38 @@ use crate::{
     seal::{Seal, Side},
 };
 
-/// The answer to one question about a response.
+/// The scripted reply to one logon request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Reply {
-    /// It is Alice's.
+    /// The logon succeeds as Alice.
     Proven,
     Status(u32),
     Fault(u32),
-    /// Hangs up.
+    /// The controller closes the connection.
     Gone,
-    /// Says nothing more.
+    /// The controller never responds.
     Silent,
 }
 
-/// What it has seen, and what it does next.
+/// The fake controller's script and counters.
 pub(crate) struct Fake {
     pub(crate) secret: Key,
-    /// For questions about responses; empty: [`Reply::Proven`].
+    /// The replies to the next logon requests. If the queue is empty, the reply is
+    /// [`LogonReply::Success`].
     pub(crate) replies: Mutex<VecDeque<Reply>>,
-    /// Sessions that were begun.
+    /// The number of sessions established.
     pub(crate) sessions: AtomicUsize,
-    /// Connections to Netlogon.
+    /// The number of connections to the Netlogon port.
     pub(crate) connections: AtomicUsize,
-    /// Questions about responses.
+    /// The number of logon requests.
     pub(crate) logons: AtomicUsize,
-    /// Whether it proves itself with a key that it does not have.
+    /// Whether the controller returns an invalid server credential.
     pub(crate) stranger: bool,
     key: Mutex<Key>,
 }
 
 impl Fake {
-    /// Starts one that knows this hash of the machine's password.
+    /// Starts a controller that knows `secret`, the hash of the machine account's password.
     pub(crate) async fn start(secret: [u8; 16], stranger: bool) -> (Arc<Self>, Controller) {
         let fake = Arc::new(Self {
             secret: Key::new(secret),
@@ -82,7 +83,7 @@ impl Fake {
         (fake, controller)
     }
 
-    /// The session is another one's now, as far as this controller is concerned.
+    /// Discards the session key, as if another client had replaced the session.
     pub(crate) fn forget(&self) {
         *self.key.lock() = Key::default();
     }
@@ -155,7 +156,8 @@ impl Fake {
     fn authenticate(&self, data: &[u8], [client, server]: [[u8; 8]; 2]) -> Option<Vec<u8>> {
         let key = session_key(&self.secret, &client, &server);
         let (rest, flags) = data.split_last_chunk::<4>()?;
-        // between computer and flags, which are aligned
+        // The credential lies between the computer name and the aligned flags, so it is found by
+        // searching.
         let proof = credential(&key, &client);
         let right = rest.windows(8).any(|found| found == proof);
         let status = if right { 0 } else { ACCESS_DENIED };
@@ -190,7 +192,7 @@ fn bound() -> Vec<u8> {
     body.finish()
 }
 
-/// What the endpoint mapper answers.
+/// Builds the endpoint mapper's response.
 pub(crate) fn towers(port: u16) -> Vec<u8> {
     let tower = endpoint::tower(port);
     let mut writer = Writer::default();
@@ -206,7 +208,7 @@ pub(crate) fn towers(port: u16) -> Vec<u8> {
     writer.finish()
 }
 
-/// Parts of at most 2,000 bytes.
+/// Splits a response into fragments of at most 2,000 bytes of data.
 fn respond(asked: &Frame<'_>, results: &[u8], seal: &mut Option<Seal>) -> Option<Vec<Vec<u8>>> {
     let parts: Vec<&[u8]> = results.chunks(2_000).collect();
     let mut messages = Vec::new();
@@ -233,7 +235,7 @@ pub(crate) fn sid(rid: u32) -> Vec<u8> {
     [&[1, 3, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, 7, 0, 0, 0][..], &rid.to_le_bytes()].concat()
 }
 
-/// Alice of EXAMPLE, who is in so many groups.
+/// Builds a successful logon response for `EXAMPLE\alice` with the given number of groups.
 pub(crate) fn validation(groups: usize) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.u16(6);

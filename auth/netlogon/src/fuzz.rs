@@ -1,4 +1,4 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Entry points for the fuzzer. They panic if an invariant is violated.
 
 use crate::{
     association::Association,
@@ -7,7 +7,8 @@ use crate::{
     seal::{Seal, Side},
 };
 
-/// Takes any bytes as what a controller sends: as messages, as the results within them, and as the buffers of a PAC.
+/// Parses arbitrary bytes as input from a controller: as PDUs, as the stub data within them, and as
+/// PAC buffers.
 pub fn answer(data: &[u8]) {
     let key = Key::new([7; 16]);
     for seal in [None, Some(Seal::new(key, Side::Client))] {

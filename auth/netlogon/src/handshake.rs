@@ -1,4 +1,5 @@
-//! How a machine and a controller prove to each other that they know the machine's password (MS-NRPC §3.1.4.1), without IO.
+//! The sans-IO handshake in which a domain member and a controller prove to each other that they
+//! know the machine account's password (MS-NRPC §3.1.4.1).
 
 use subtle::ConstantTimeEq;
 
@@ -9,27 +10,28 @@ use crate::{
     messages,
 };
 
-/// The first half: our challenge is on its way.
+/// The first handshake state, in which the client challenge is sent.
 pub(crate) struct Challenged<'a> {
     pub(crate) server: Option<&'a str>,
     pub(crate) account: &'a Account,
-    /// Random.
+    /// The client challenge, which must be random.
     pub(crate) challenge: [u8; 8],
 }
 
-/// The second half: our proof is on its way.
+/// The second handshake state, in which the client credential is sent.
 pub(crate) struct Proven {
     key: Key,
     expected: [u8; 8],
 }
 
 impl Challenged<'_> {
-    /// Parameters of the first call.
+    /// Encodes the parameters of `NetrServerReqChallenge`.
     pub(crate) fn question(&self) -> Vec<u8> {
         messages::req_challenge(self.server, self.account.computer(), &self.challenge)
     }
 
-    /// Parameters of the second call. `secret` is the NT hash of the machine's password.
+    /// Processes the server challenge and encodes the parameters of `NetrServerAuthenticate3`.
+    /// `secret` is the NT hash of the machine account's password.
     pub(crate) fn prove(self, answer: &[u8], secret: &Key) -> Result<(Vec<u8>, Proven), Problem> {
         let challenged = messages::challenged(answer);
         let server = challenged.ok_or(Problem::Malformed("there is no challenge"))?;
@@ -45,7 +47,7 @@ impl Challenged<'_> {
 }
 
 impl Proven {
-    /// The session key, if the controller has it, too.
+    /// Verifies the server credential and returns the session key.
     pub(crate) fn finish(self, answer: &[u8]) -> Result<Key, Problem> {
         let authenticated = messages::authenticated(answer);
         let credential = authenticated.ok_or(Problem::Malformed("there is no proof"))?;

@@ -1,11 +1,13 @@
-//! The Netlogon Remote Protocol (MS-NRPC) as a member of a domain needs it: a controller is asked whether an NTLM response is right.
+//! A client for the Netlogon Remote Protocol (MS-NRPC), with which a domain member asks a domain
+//! controller to validate an NTLM response.
 //!
 //! ```text
-//! client (which controller, again or not) ── channel (sockets) ── handshake, association (decide) ── messages, pdu, ndr (bytes)
-//!                                                                        └── seal (what the session key protects)
+//! client (failover, retry) ── channel (sockets) ── handshake, association (state) ── messages, pdu, ndr (encoding)
+//!                                                             └── seal (signing and encryption)
 //! ```
 //!
-//! A machine account and its password make a *session key* with one controller; with that, every question and answer is sealed.
+//! The machine account's password establishes a *session key* with one controller. Every later
+//! request and response is sealed with that key.
 #![forbid(unsafe_code)]
 
 mod association;

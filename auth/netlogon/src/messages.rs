@@ -1,4 +1,4 @@
-//! Calls of the Netlogon service (MS-NRPC §3.5.4) that are used, and their answers.
+//! Encodes the Netlogon calls that this crate uses, and decodes their responses (MS-NRPC §3.5.4).
 
 use serde::{Deserialize, Serialize};
 
@@ -7,49 +7,53 @@ use crate::{
     ndr::{Reader, Writer, wide},
 };
 
-/// Numbers of the calls.
+/// The operation numbers of the calls.
 pub(crate) mod call {
     pub(crate) const SERVER_REQ_CHALLENGE: u16 = 4;
     pub(crate) const SERVER_AUTHENTICATE3: u16 = 26;
     pub(crate) const LOGON_SAM_LOGON_EX: u16 = 39;
 }
 
-/// NTSTATUS: the controller does not know the secure channel (any longer), or not the secret.
+/// The NTSTATUS that a controller returns if it does not recognise the secure channel or the
+/// secret.
 pub(crate) const ACCESS_DENIED: u32 = 0xc000_0022;
 
 /// WorkstationSecureChannel (MS-NRPC §2.2.1.3.13).
 const WORKSTATION: u16 = 2;
 /// NetlogonNetworkInformation (MS-NRPC §2.2.1.4.16).
 const NETWORK: u16 = 2;
-/// NetlogonValidationSamInfo4 (MS-NRPC §2.2.1.4.17): the session key in it is protected by the seal alone, so that it is readable whatever
-/// became of the session that the channel began with.
+/// NetlogonValidationSamInfo4 (MS-NRPC §2.2.1.4.17). At this level only the seal protects the user
+/// session key, so the key is readable even if the channel's original session has been replaced.
 const SAM_INFO4: u16 = 6;
-/// What Windows members say that they can do (MS-NRPC §3.1.4.2).
+/// The negotiate flags that Windows domain members send (MS-NRPC §3.1.4.2).
 const ABILITIES: u32 = 0x612f_ffff;
-/// Of these what the controller must agree to: AES and strong keys.
+/// The flags that the controller must accept: AES and strong keys.
 const NEEDED: u32 = 0x0100_4000;
 
-/// What a controller is asked. There is no LM response: a controller takes a right LMv2 for the password, and what binds an answer to its
-/// connection, time and messages is in the NT response only.
+/// An NTLM network logon for a controller to validate. The LM response is deliberately omitted: a
+/// controller accepts a valid LMv2 response as proof of the password, but only the NT response
+/// binds the logon to its connection, time and messages.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Logon {
-    /// As the client wrote it.
+    /// The user name as the client sent it.
     pub user: String,
-    /// As the client wrote it; may be empty.
+    /// The domain as the client sent it, which may be empty.
     pub domain: String,
-    /// As the client calls itself.
+    /// The workstation name that the client reported.
     pub workstation: String,
     /// The server's challenge.
     pub challenge: [u8; 8],
-    /// The client's answer.
+    /// The client's NT challenge response.
     pub nt_response: Vec<u8>,
 }
 
 impl Logon {
-    /// Most bytes of texts and response together: a question has to fit into one message of at least 4 KiB.
+    /// The maximum combined size of the strings and the response, in bytes. A request must fit in
+    /// one fragment, whose size limit is at least 4 KiB.
     const MAX: usize = 3_000;
 
-    /// Whether a controller can be asked this. What real clients send is not half as long.
+    /// Returns whether the logon fits in one request. Real clients send less than half of the
+    /// limit.
     pub fn fits(&self) -> bool {
         let texts = [&self.user, &self.domain, &self.workstation];
         let texts: usize = texts.iter().map(|text| text.encode_utf16().count() * 2).sum();
@@ -57,25 +61,26 @@ impl Logon {
     }
 }
 
-/// Whom a controller has proven, as it says.
+/// The account information that a controller returns for a successful logon.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Validation {
-    /// sAMAccountName.
+    /// The sAMAccountName.
     pub account: String,
-    /// NetBIOS name of the account's domain.
+    /// The NetBIOS name of the account's domain.
     pub domain: String,
-    /// How the account was proven (MS-NRPC §2.2.1.4.11, UserFlags).
+    /// The flags that describe how the user was authenticated (MS-NRPC §2.2.1.4.11, UserFlags).
     pub user_flags: u32,
-    /// Properties of the account (MS-SAMR §2.2.1.12).
+    /// The account control flags (MS-SAMR §2.2.1.12).
     pub account_control: u32,
     /// The session base key of the response.
     pub session_key: Key,
-    /// The account's SID in binary format. It is absent in the answer of a node that runs an older release.
+    /// The account's SID in binary format. It is absent in the response from a node that runs an
+    /// older release.
     #[serde(default)]
     pub sid: Option<Vec<u8>>,
 }
 
-/// `server` may be missing: then it is who is asked.
+/// Starts a request with the server name. `None` addresses the server that receives the call.
 fn begin(server: Option<&str>) -> Writer {
     let mut writer = Writer::default();
     match server {
@@ -95,7 +100,7 @@ pub(crate) fn req_challenge(server: Option<&str>, computer: &str, challenge: &[u
     writer.finish()
 }
 
-/// The controller's challenge, or its NTSTATUS.
+/// Decodes the server challenge, or the NTSTATUS of a failure.
 pub(crate) fn challenged(answer: &[u8]) -> Option<Result<[u8; 8], u32>> {
     let mut reader = Reader::new(answer);
     let challenge = reader.array()?;
@@ -117,7 +122,8 @@ pub(crate) fn authenticate(
     writer.finish()
 }
 
-/// What the controller proves itself with, or its NTSTATUS. Abilities that are missing count as a refusal.
+/// Decodes the server credential, or the NTSTATUS of a failure. Missing required flags are treated
+/// as access denied.
 pub(crate) fn authenticated(answer: &[u8]) -> Option<Result<[u8; 8], u32>> {
     let mut reader = Reader::new(answer);
     let credential = reader.array()?;
@@ -131,14 +137,14 @@ pub(crate) fn logon(server: Option<&str>, computer: &str, logon: &Logon) -> Vec<
     writer.pointer();
     writer.string(computer);
     writer.u16(NETWORK);
-    // the union, which begins with what it holds
+    // The union starts with its discriminant.
     writer.u16(NETWORK);
     writer.pointer();
-    // NETLOGON_NETWORK_INFO
+    // A NETLOGON_NETWORK_INFO structure follows.
     let [domain, user, workstation] =
         [&logon.domain, &logon.user, &logon.workstation].map(|text| wide(text));
     writer.head(&domain);
-    writer.u32(0); // no allowances for accounts of machines
+    writer.u32(0); // ParameterControl is zero, so logons by machine accounts are not allowed.
     writer.u32(0);
     writer.u32(0);
     writer.head(&user);
@@ -153,9 +159,10 @@ pub(crate) fn logon(server: Option<&str>, computer: &str, logon: &Logon) -> Vec<
     writer.finish()
 }
 
-/// Who was proven, or the controller's NTSTATUS. `None`: the answer makes no sense.
+/// Decodes the validation information, or the NTSTATUS of a failure. Returns `None` if the response
+/// is malformed.
 pub(crate) fn validated(answer: &[u8]) -> Option<Result<Validation, u32>> {
-    // The result of a call stands at its end.
+    // The return value is the last field of the response.
     let code = u32::from_le_bytes(*answer.last_chunk()?);
     match status(code) {
         Ok(()) => validation(answer).map(Ok),
@@ -163,7 +170,7 @@ pub(crate) fn validated(answer: &[u8]) -> Option<Result<Validation, u32>> {
     }
 }
 
-/// Reads as far as something is of use.
+/// Decodes the response up to the last field that is needed.
 fn validation(answer: &[u8]) -> Option<Validation> {
     let mut reader = Reader::new(answer);
     if reader.u16()? != SAM_INFO4 || !reader.pointer()? {
@@ -176,7 +183,7 @@ fn validation(answer: &[u8]) -> Option<Validation> {
 /// Reads the fields that `NETLOGON_VALIDATION_SAM_INFO4` and the PAC's `KERB_VALIDATION_INFO` have in common. `trailer` is the size
 /// of the fixed fields that follow them.
 pub(crate) fn user_info(reader: &mut Reader<'_>, trailer: usize) -> Option<Validation> {
-    // six times
+    // The structure starts with six timestamps.
     reader.take(48)?;
     let account = reader.head()?;
     let between: [_; 5] = read(|| reader.head())?;
@@ -242,7 +249,7 @@ fn read<T: Copy, const N: usize>(mut next: impl FnMut() -> Option<T>) -> Option<
     Some(all)
 }
 
-/// Anything but success is a refusal.
+/// Converts an NTSTATUS to a result. Any value other than success is an error.
 fn status(code: u32) -> Result<(), u32> {
     if code == 0 { Ok(()) } else { Err(code) }
 }

@@ -1,6 +1,7 @@
-//! NDR (C706 §14) in little-endian, as far as the calls of this crate use it. Every value is aligned to its size.
+//! The subset of little-endian NDR (C706 §14) that this crate's calls use. Every value is aligned
+//! to its size.
 
-/// Writes the parameters of a call.
+/// Encodes the parameters of a call.
 #[derive(Default)]
 pub(crate) struct Writer {
     bytes: Vec<u8>,
@@ -30,24 +31,27 @@ impl Writer {
         self.raw(&value.to_le_bytes());
     }
 
-    /// A length or a count. What does not fit is longer than any message that is sent.
+    /// Writes a length or count. A value that overflows saturates, since it exceeds the size of any
+    /// message that is sent.
     fn count(&mut self, value: usize) {
         self.u32(u32::try_from(value).unwrap_or(u32::MAX));
     }
 
-    /// A pointer to something, which follows where its type says.
+    /// Writes a non-null pointer. The caller writes the referent at the position that its type
+    /// requires.
     pub(crate) fn pointer(&mut self) {
         self.pointers = self.pointers.saturating_add(4);
         self.u32(0x0002_0000 | self.pointers);
     }
 
-    /// `[string] wchar_t*`: with its NUL.
+    /// Writes a `[string] wchar_t*`, including the terminating NUL.
     pub(crate) fn string(&mut self, text: &str) {
         let data = wide(&format!("{text}\0"));
         self.elements(&data, 2);
     }
 
-    /// Elements of `unit` bytes, all of them (C706 §14.3.3.4).
+    /// Writes a complete conformant varying array whose elements have `unit` bytes
+    /// (C706 §14.3.3.4).
     pub(crate) fn elements(&mut self, data: &[u8], unit: usize) {
         let count = data.len() / unit;
         self.count(count);
@@ -56,7 +60,8 @@ impl Writer {
         self.raw(data);
     }
 
-    /// Head of a counted text or of counted bytes (MS-DTYP §2.3.10): its elements follow after the structure, unless it is empty.
+    /// Writes the header of a counted string or byte array (MS-DTYP §2.3.10). Unless it is empty,
+    /// its elements follow the enclosing structure.
     pub(crate) fn head(&mut self, data: &[u8]) {
         let length = u16::try_from(data.len()).unwrap_or(u16::MAX);
         self.align(4);
@@ -68,7 +73,7 @@ impl Writer {
         }
     }
 
-    /// What the heads point to.
+    /// Writes the deferred elements to which a header points.
     pub(crate) fn tail(&mut self, data: &[u8], unit: usize) {
         if !data.is_empty() {
             self.elements(data, unit);
@@ -76,19 +81,18 @@ impl Writer {
     }
 }
 
-/// UTF-16LE.
 pub(crate) fn wide(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-/// Reads the results of a call. Nothing beyond the end is ever read.
+/// Decodes the results of a call. It never reads beyond the end of the input.
 #[derive(Clone)]
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
-/// Head of a counted text.
+/// The header of a counted string.
 #[derive(Clone, Copy)]
 pub(crate) struct Head {
     length: usize,
@@ -125,7 +129,7 @@ impl<'a> Reader<'a> {
         self.array().map(u32::from_le_bytes)
     }
 
-    /// Whether a pointer leads somewhere.
+    /// Reads a pointer and returns whether it is non-null.
     pub(crate) fn pointer(&mut self) -> Option<bool> {
         self.u32().map(|referent| referent != 0)
     }
@@ -137,7 +141,7 @@ impl<'a> Reader<'a> {
         Some(Head { length, present: self.pointer()? })
     }
 
-    /// Skips the text of a head without decoding it.
+    /// Skips the body of a counted string without decoding it.
     pub(crate) fn skip_text(&mut self, head: Head) -> Option<()> {
         if head.present {
             let (_room, _offset, count) = (self.u32()?, self.u32()?, self.u32()?);
@@ -152,7 +156,8 @@ impl<'a> Reader<'a> {
         self.take(8 + 4 * usize::from(count)).filter(|sid| sid.get(1) == Some(&count))
     }
 
-    /// The text of a head; empty if there is none. `None` also if it is not UTF-16.
+    /// Reads the body of a counted string, which is empty for a null pointer. Returns `None` if it
+    /// is malformed or is not valid UTF-16.
     pub(crate) fn text(&mut self, head: Head) -> Option<String> {
         if !head.present {
             return Some(String::new());

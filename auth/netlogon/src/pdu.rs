@@ -1,16 +1,17 @@
-//! Messages of connection-oriented DCE RPC (C706 §12.6), with the security trailer of MS-RPCE §2.2.2.11.
+//! The PDUs of connection-oriented DCE RPC (C706 §12.6), with the security trailer of
+//! MS-RPCE §2.2.2.11.
 
-/// Length of the head that all messages share.
+/// The length of the common header.
 pub(crate) const HEAD: usize = 16;
-/// Length of the security trailer without what it carries.
+/// The length of the security trailer, excluding the authentication value.
 const TRAILER: usize = 8;
-/// Longest message either way: what Windows uses on TCP.
+/// The maximum fragment size in both directions. It is the value that Windows uses over TCP.
 pub(crate) const MAX_FRAGMENT: u16 = 5840;
-/// Version 5.0, and integers in little-endian (C706 §14.1).
+/// Protocol version 5.0, with little-endian integers (C706 §14.1).
 const VERSION: [u8; 2] = [5, 0];
 const LITTLE_ENDIAN: u8 = 0x10;
 
-/// Kinds of messages.
+/// The PDU types.
 pub(crate) mod kind {
     pub(crate) const REQUEST: u8 = 0;
     pub(crate) const RESPONSE: u8 = 2;
@@ -22,34 +23,35 @@ pub(crate) mod kind {
 
 pub(crate) const FIRST: u8 = 0x01;
 pub(crate) const LAST: u8 = 0x02;
-/// The call of this fault was not begun.
+/// The fault flag that indicates that the call was not executed.
 pub(crate) const NOT_EXECUTED: u8 = 0x20;
 
-/// Netlogon as the security provider, and messages that are signed and encrypted (MS-RPCE §2.2.1.1).
+/// The Netlogon security provider, and the packet privacy level, which signs and encrypts
+/// (MS-RPCE §2.2.1.1).
 pub(crate) const NETLOGON: u8 = 68;
 pub(crate) const PRIVACY: u8 = 6;
 
-/// One message.
+/// One protocol data unit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Frame<'a> {
     pub(crate) kind: u8,
     pub(crate) flags: u8,
-    /// Which call it belongs to.
     pub(crate) call: u32,
-    /// Everything between head and trailer, with the padding before the latter.
+    /// The bytes between the header and the trailer, including the padding before the trailer.
     pub(crate) body: &'a [u8],
     pub(crate) trailer: Option<Trailer<'a>>,
 }
 
-/// What protects a message.
+/// The security trailer with its authentication value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trailer<'a> {
-    /// How many bytes at the end of the body belong to nobody.
+    /// The number of padding bytes at the end of the body.
     pub(crate) padding: usize,
     pub(crate) value: &'a [u8],
 }
 
-/// How long the message with this head is. `None`: it is none, or one that we said we would not take.
+/// Returns the fragment length from a header, or `None` if the header is invalid or the length
+/// exceeds the advertised maximum.
 pub(crate) fn length(head: &[u8; HEAD]) -> Option<usize> {
     let [major, minor, _, _, order, _, _, _, low, high, ..] = *head;
     let length = u16::from_le_bytes([low, high]);
@@ -60,7 +62,7 @@ pub(crate) fn length(head: &[u8; HEAD]) -> Option<usize> {
 }
 
 impl<'a> Frame<'a> {
-    /// Reads a whole message.
+    /// Parses a complete PDU.
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let (head, rest) = bytes.split_first_chunk::<HEAD>()?;
         if length(head)? != bytes.len() {
@@ -79,7 +81,7 @@ impl<'a> Frame<'a> {
         Some(Self { kind, flags, call, body, trailer: Some(trailer) })
     }
 
-    /// The whole message. `None` if it is longer than `limit`.
+    /// Encodes the PDU. Returns `None` if it is longer than `limit`.
     pub(crate) fn encode(&self, limit: u16) -> Option<Vec<u8>> {
         let trailer = self.trailer.map_or(0, |trailer| TRAILER + trailer.value.len());
         let length = u16::try_from(HEAD + self.body.len() + trailer).ok()?;

@@ -1,4 +1,4 @@
-//! Controllers that did not do what they should are left alone for a while, so that not every sign-on waits for them.
+//! Exponential backoff for failed controllers, so that not every login has to wait for them.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -7,11 +7,10 @@ use tokio::time::Instant;
 
 use crate::Controller;
 
-/// The first pause; each further one is twice as long,
+/// The delay after the first failure. Each further failure doubles it.
 const FIRST: Duration = Duration::from_secs(1);
-/// up to this.
 const LONGEST: Duration = Duration::from_secs(8);
-/// Most controllers that are remembered.
+/// The maximum number of controllers that are tracked.
 const MAX: usize = 256;
 
 struct Rest {
@@ -20,19 +19,19 @@ struct Rest {
     why: String,
 }
 
-/// Who is left alone.
+/// The backoff state of the controllers that have failed.
 #[derive(Default)]
 pub(crate) struct Resting(Mutex<HashMap<Controller, Rest>>);
 
 impl Resting {
-    /// Why a controller is left alone at the moment.
+    /// Returns the last error of a controller that is currently in backoff.
     pub(crate) fn why(&self, controller: &Controller, now: Instant) -> Option<String> {
         let resting = self.0.lock();
         let rest = resting.get(controller).filter(|rest| rest.until > now);
         rest.map(|rest| rest.why.clone())
     }
 
-    /// Whether it has failed and not answered since.
+    /// Returns whether the controller has failed and has not responded since.
     pub(crate) fn knows(&self, controller: &Controller) -> bool {
         self.0.lock().contains_key(controller)
     }

@@ -1,17 +1,20 @@
-//! Messages signed and encrypted with the session key (MS-NRPC §3.3.4.2), with AES and SHA-256 only.
+//! Signs and encrypts messages with the session key (MS-NRPC §3.3.4.2). Only AES with SHA-256 is
+//! supported.
 
 use subtle::ConstantTimeEq;
 
 use crate::crypto::{Cfb8, Key, hmac_sha256};
 
-/// HMAC-SHA256, AES-128, and what is always there (NL_AUTH_SHA2_SIGNATURE, MS-NRPC §2.2.1.3.3).
+/// The fixed prefix of a signature: HMAC-SHA256, AES-128, and the constant pad and flags
+/// (NL_AUTH_SHA2_SIGNATURE, MS-NRPC §2.2.1.3.3).
 const ALGORITHMS: [u8; 8] = [0x13, 0, 0x1a, 0, 0xff, 0xff, 0, 0];
-/// Length of a signature. The checksum has room for 32 bytes; controllers put 8 there and go on right behind them.
+/// The length of a signature. The checksum field is specified as 32 bytes, but controllers write 8
+/// bytes and place the next field directly after them.
 pub(crate) const SIGNATURE: usize = 56;
-/// Marks the sequence numbers of who began.
+/// The bit that marks the client's sequence numbers.
 const INITIATOR: u64 = 1 << 63;
 
-/// Who seals.
+/// The role of a party on the secure channel.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Client,
@@ -19,11 +22,11 @@ pub(crate) enum Side {
     Controller,
 }
 
-/// What protects one connection.
+/// The security context of one connection.
 pub(crate) struct Seal {
     key: Key,
     side: Side,
-    /// Counts messages of both directions.
+    /// The sequence number, which counts the messages in both directions.
     sequence: u64,
 }
 
@@ -32,7 +35,8 @@ impl Seal {
         Self { key, side, sequence: 0 }
     }
 
-    /// The next sequence number, if `side` sends it: the low half first, each in big-endian.
+    /// Returns the next sequence number for a message from `side`. The low half comes first, and
+    /// each half is big-endian.
     fn next(&mut self, side: Side) -> [u8; 8] {
         let marked = if side == Side::Client { self.sequence | INITIATOR } else { self.sequence };
         self.sequence = self.sequence.wrapping_add(1) & !INITIATOR;
@@ -45,14 +49,14 @@ impl Seal {
         [a, b, c, d, e, f, g, h]
     }
 
-    /// Encrypts confounder and data one after the other.
+    /// Returns the cipher that encrypts the confounder and then the data.
     fn cipher(&self, sequence: [u8; 8]) -> Cfb8 {
         let mut key = self.key.clone();
         key.iter_mut().for_each(|byte| *byte ^= 0xf0);
         Cfb8::new(&key, twice(sequence))
     }
 
-    /// Encrypts `data` and returns its signature; `confounder` is random.
+    /// Encrypts `data` in place and returns its signature. `confounder` must be random.
     pub(crate) fn seal(&mut self, data: &mut [u8], mut confounder: [u8; 8]) -> [u8; SIGNATURE] {
         let mut sequence = self.next(self.side);
         let checksum = self.checksum(&confounder, data);
@@ -66,7 +70,8 @@ impl Seal {
         signature
     }
 
-    /// Decrypts `data`. False: it is not the next message of the other side, and the connection is over.
+    /// Decrypts `data` in place. Returns false if it is not the peer's authentic next message, in
+    /// which case the connection must be closed.
     #[must_use]
     pub(crate) fn unseal(&mut self, data: &mut [u8], signature: &[u8]) -> bool {
         let (parts, _) = signature.as_chunks::<8>();

@@ -1,4 +1,4 @@
-//! Against a controller that does what it is told.
+//! Tests of the client against the fake domain controller.
 
 use std::{
     sync::{Arc, atomic::Ordering::SeqCst},
@@ -18,7 +18,7 @@ use crate::{
 const SECRET: [u8; 16] = [0x11; 16];
 const WRONG_PASSWORD: u32 = 0xc000_006a;
 
-/// To these controllers, with these secrets.
+/// The controllers and machine account secrets for a test.
 struct To(Vec<Controller>, Vec<[u8; 16]>);
 
 impl Way for To {
@@ -45,7 +45,7 @@ fn logon() -> Logon {
     }
 }
 
-/// Who was proven, or why nobody was.
+/// Performs a logon and returns the validated account as `DOMAIN\name`.
 async fn ask(client: &Client, to: &To) -> Result<String, Failure> {
     ask_within(client, to, Duration::from_secs(20)).await
 }
@@ -95,7 +95,7 @@ async fn a_session_that_was_put_out_is_begun_anew_once() {
         assert_eq!(fake.logons.load(SeqCst) - asked, 2, "{replies:?}");
         assert!(fake.sessions.load(SeqCst) > sessions);
     }
-    // a check begins another one, whatever became of the present one
+    // A check establishes a new session regardless of the state of the current one.
     ask(&client, &to).await.unwrap();
     fake.forget();
     client.check(&to, Instant::now() + Duration::from_secs(20)).await.unwrap();
@@ -114,7 +114,7 @@ async fn what_a_controller_may_have_counted_is_not_asked_again() {
         let answer = ask_within(&client, &to, Duration::from_secs(2)).await;
         assert!(matches!(answer, Err(Failure::Lost(_))), "{reply:?}: {answer:?}");
         assert_eq!(fake.logons.load(SeqCst), asked + 1, "{reply:?}");
-        // one that was silent is left alone until it is looked at again
+        // A silent controller is in backoff until the next check resets it.
         client.check(&to, Instant::now() + Duration::from_secs(20)).await.unwrap();
         assert_eq!(ask(&client, &to).await.as_deref(), Ok("EXAMPLE\\alice"));
     }
@@ -146,7 +146,7 @@ async fn controllers_that_are_gone_or_silent_are_passed_over_and_left_alone() {
     let (fake, good) = Fake::start(SECRET, false).await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = |port| Controller { host: "127.0.0.1".into(), port };
-    // nobody listens there
+    // Nothing listens on this port.
     let gone = at(1);
     let silent = at(silent.local_addr().unwrap().port());
     let to = To(vec![gone.clone(), silent, good], vec![SECRET]);
@@ -179,7 +179,8 @@ async fn many_questions_at_once_share_a_session() {
     assert!(fake.connections.load(SeqCst) <= 2, "one to begin the session, one for all questions");
 }
 
-/// How twenty who sign on at once fare, with the time that each has: proven, not asked, lost.
+/// Runs twenty concurrent logons with deadlines, and returns the numbers that were validated, not
+/// sent, and of unknown outcome.
 async fn crowd(client: &Arc<Client>, controllers: &[Controller]) -> [usize; 3] {
     let begin = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
@@ -204,14 +205,15 @@ async fn crowd(client: &Arc<Client>, controllers: &[Controller]) -> [usize; 3] {
 
 #[tokio::test]
 async fn a_controller_that_hangs_holds_up_nobody_for_long() {
-    // takes connections, and says nothing
+    // This listener accepts connections but never responds.
     let mute = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mute = Controller { host: "127.0.0.1".into(), port: mute.local_addr().unwrap().port() };
     let (good, last) = Fake::start(SECRET, false).await;
     let client = Arc::new(Client::default());
     assert_eq!(crowd(&client, &[mute.clone(), last.clone()]).await, [20, 0, 0]);
 
-    // stop answering when they have a session: only who was asked about loses, and none is asked twice
+    // These controllers hang after the session is established. Only the logon in flight fails, and
+    // none is sent twice.
     let (first, second) = (Fake::start(SECRET, false).await, Fake::start(SECRET, false).await);
     let client = Arc::new(Client::default());
     let all = [first.1, second.1, mute.clone(), last];
@@ -225,7 +227,7 @@ async fn a_controller_that_hangs_holds_up_nobody_for_long() {
     assert_eq!((first.0.logons.load(SeqCst), second.0.logons.load(SeqCst)), (21, 1));
     assert_eq!(good.logons.load(SeqCst), 20 + proven);
 
-    // there is nobody else
+    // No working controller is left.
     let client = Arc::new(Client::default());
     assert_eq!(crowd(&client, &[mute, all[1].clone()]).await[0], 0);
 }

@@ -1,4 +1,4 @@
-//! What pages and command line ask about accounts: when they signed on, and who may act as others.
+//! Administrative operations for the web UI and the CLI: last logins and proxy grants.
 
 use std::collections::HashSet;
 
@@ -8,27 +8,30 @@ use posthouse_directory::{AccountId, Actor, ChangeError};
 use crate::{Authenticator, Origin, ProxyGrant, SignedOn, decide::acting, remember::last_sign_on};
 
 impl Authenticator {
-    /// The name that is meant by one that was given there: the setting `auth.domain_addresses` can give it a domain.
+    /// Qualifies a login name with the domain that the setting `auth.domain_addresses` assigns to
+    /// the local address, if any.
     pub fn full_name(&self, name: &str, origin: &Origin) -> String {
         self.inner.full_name(name, origin)
     }
 
-    /// When a user signed on last. `None`: never, not for two years, or not since there was a program that writes it down.
+    /// Returns the user's last login. Returns `None` if no login has been recorded in the last two
+    /// years.
     pub fn last_sign_on(&self, account: AccountId) -> Option<SignedOn> {
         last_sign_on::of(&*self.inner.people, account)
     }
 
-    /// Who has signed on since then.
+    /// Returns the accounts that have logged in since the given time.
     pub fn signed_on_since(&self, since: Timestamp) -> HashSet<AccountId> {
         last_sign_on::since(&*self.inner.people, since)
     }
 
-    /// Who may act as others.
+    /// Returns all proxy grants.
     pub fn proxies(&self) -> Vec<(AccountId, ProxyGrant)> {
         acting::all(&*self.inner.people)
     }
 
-    /// Grants (or with `None` takes back) the right to act as others; `account` is a user or a group.
+    /// Grants the right to act as other users, or revokes it if `grant` is `None`. `account` is a
+    /// user or a group.
     pub async fn set_proxy(
         &self,
         actor: Actor,

@@ -1,4 +1,4 @@
-//! Client certificates, as pages and command line look after them.
+//! Client certificate management for the web UI and the CLI.
 
 use posthouse_directory::{AccountId, Actor, ChangeError};
 
@@ -7,22 +7,24 @@ use crate::{
 };
 
 impl Authenticator {
-    /// Lets listeners that use `tls` ask their clients for certificates while settings want it.
+    /// Makes the listeners that use `tls` request client certificates whenever the settings enable
+    /// them.
     pub fn follow_with(&self, tls: ServerTls) {
         self.inner.certificates.follow_with(tls);
     }
 
-    /// Registered certificates of an account.
+    /// Returns the registered certificates of an account.
     pub fn certificates(&self, account: AccountId) -> Vec<(CredentialId, RegisteredCertificate)> {
         self.inner.certificates.of(account)
     }
 
-    /// Registered certificates of all accounts.
+    /// Returns the registered certificates of all accounts.
     pub fn all_certificates(&self) -> Vec<((AccountId, CredentialId), RegisteredCertificate)> {
         self.inner.certificates.all()
     }
 
-    /// Registers a certificate (PEM or DER) for an account: whoever has its key can sign on as that account from now on.
+    /// Registers a certificate (PEM or DER) for an account. Anyone who holds its private key can
+    /// then authenticate as that account.
     pub async fn register_certificate(
         &self,
         actor: Actor,
@@ -34,7 +36,8 @@ impl Authenticator {
         self.inner.certificates.register(actor, account, certificate, label, by).await
     }
 
-    /// Takes a registered certificate back; sessions that were begun with it end. False if there is none of that id.
+    /// Removes a registered certificate and ends the sessions that were authenticated with it.
+    /// Returns `false` if the id is unknown.
     pub async fn remove_certificate(
         &self,
         actor: Actor,
@@ -44,17 +47,19 @@ impl Authenticator {
         self.inner.certificates.remove(actor, account, id).await
     }
 
-    /// The authorities whose certificates are believed while clients are asked for them.
+    /// Returns the CAs that are trusted to issue client certificates.
     pub fn authorities(&self) -> Vec<TrustedAuthority> {
         self.inner.certificates.authorities()
     }
 
-    /// Believes certificates of the authorities in a PEM text from now on: whoever controls them can sign on as anybody.
+    /// Trusts the CAs in a PEM text to issue client certificates. Anyone who controls one of them
+    /// can authenticate as any user.
     pub async fn trust_authorities(&self, actor: Actor, pem: &str) -> Result<(), ChangeError> {
         self.inner.certificates.trust_authorities(actor, pem).await
     }
 
-    /// Believes an authority no longer; false if it was not believed. Sessions that are open stay.
+    /// Removes a trusted CA. Open sessions are not affected. Returns `false` if the CA was not
+    /// trusted.
     pub async fn distrust_authority(
         &self,
         actor: Actor,

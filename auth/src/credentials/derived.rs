@@ -1,5 +1,5 @@
-//! What is kept about a local password besides its verifier. One place: whoever sets a local password ([`super::NewPassword`]), and
-//! whoever proves one, comes by here.
+//! Credentials derived from a local password in addition to its verifier. Both setting a password
+//! ([`super::NewPassword`]) and verifying one go through this module.
 
 use std::sync::Arc;
 
@@ -14,14 +14,15 @@ use crate::{
     },
 };
 
-/// What is derived from a password, before it belongs to somebody. `None` where settings do not want it.
+/// The credentials derived from a password, not yet bound to an account. A field is `None` if the
+/// settings disable it.
 pub(super) struct Derived {
     nt_hash: Option<ntlm::Key>,
     scram: Option<Keys>,
 }
 
 impl Derived {
-    /// Takes a moment: for a blocking thread.
+    /// Derives the credentials. This is slow and must run on a blocking thread.
     pub(super) fn of(ground: &Ground, password: &Password) -> Self {
         Self {
             nt_hash: ntlm::local_hash(ground, password),
@@ -29,8 +30,8 @@ impl Derived {
         }
     }
 
-    /// The changes that keep it for an account, which has the password's verifier already. Whatever was derived from the password
-    /// before is replaced or removed.
+    /// Returns the changes that store the credentials for an account that already has the new
+    /// verifier. Credentials derived from the previous password are replaced or removed.
     pub(super) fn keep(&self, ground: &Ground, account: &Account) -> Vec<Change> {
         let nt_hash = ntlm::keep_local_hash(ground, account, self.nt_hash.as_ref());
         let scram = scram::keep(ground, account, self.scram.as_ref());
@@ -38,14 +39,16 @@ impl Derived {
     }
 }
 
-/// Makes the change that keeps something about a password that was just proven; `None` if nothing is missing. Blocks.
+/// A blocking function that returns the change that stores one missing credential for a verified
+/// password, or `None` if nothing is missing.
 type Complete = fn(&Ground, &Account, &Password) -> Option<Change>;
 
 const COMPLETE: &[Complete] =
     &[ntlm::complete_local_hash, scram::complete, crate::remember::password_record::complete];
 
-/// What is missing about a password of a local user that has just been proven: it was set by an older program, or settings have changed
-/// since. Empty while the cluster cannot keep documents yet.
+/// Returns the changes that store the credentials missing for a local password that has just been
+/// verified. They are missing if an older release set the password or the settings have changed
+/// since. The result is empty until the cluster supports documents.
 pub(crate) async fn complete(
     ground: &Arc<Ground>,
     account: &Account,

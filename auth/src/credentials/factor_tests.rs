@@ -1,4 +1,4 @@
-//! Second factors: what a code ends, what guesses at it cost, and who may do without.
+//! Tests of the second factor: session revocation, lockout and exemptions.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,7 +23,7 @@ struct Anna {
 }
 
 impl Anna {
-    /// With a second factor.
+    /// Creates the user `anna` with TOTP enabled.
     async fn new() -> Self {
         let fake = Fake::new();
         let (auth, folder) = authenticator(fake.clone()).await;
@@ -116,11 +116,11 @@ async fn a_right_password_between_wrong_codes_forgets_none_of_them() {
         plain(&anna.auth, &format!("\0anna\0{}", app.as_str())).await.unwrap();
     }
     assert_eq!(anna.sign_on(&anna.code(1)).await.unwrap_err().label(), "locked_out");
-    // the account itself is not
+    // The account itself is not locked.
     plain(&anna.auth, &format!("\0anna\0{}", app.as_str())).await.unwrap();
     anna.auth.unlock("anna").await;
     assert_eq!(anna.sign_on(&anna.code(1)).await, Ok(()));
-    // a wanted code is written down, and is no guess
+    // A missing code is recorded as a failure but does not count towards the lockout.
     let failures = anna.auth.failures(Some("anna"), 100);
     let wanted = failures.iter().filter(|one| one.reason == Reason::SecondFactorWanted);
     assert_eq!(wanted.count(), 10);
@@ -171,7 +171,7 @@ async fn who_acts_as_somebody_needs_no_second_factor_of_theirs_and_goes_with_its
     let ended = tokio::time::timeout(Duration::from_secs(3), open.ended()).await;
     assert_eq!(ended, Ok(crate::Ended::ProxyRevoked), "at once, not with the next look");
 
-    // one's own counts
+    // The proxy user's own second factor still applies.
     auth.begin_totp(test(), &tool, "tool").await.unwrap();
     let code = auth.inner.code_now(tool.id, 0).unwrap();
     auth.confirm_totp(test(), tool.id, &code).await.unwrap().unwrap();

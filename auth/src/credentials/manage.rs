@@ -1,4 +1,4 @@
-//! What pages and command line do with the credentials of an account.
+//! App password and second factor management for the web UI and the CLI.
 
 use posthouse_directory::{Account, AccountId, Actor, ChangeError};
 use zeroize::Zeroizing;
@@ -9,12 +9,13 @@ use crate::{
 };
 
 impl Authenticator {
-    /// Application passwords of an account, newest first.
+    /// Returns the app passwords of an account, newest first.
     pub fn app_passwords(&self, account: AccountId) -> Vec<AppPassword> {
         self.inner.app_passwords(account)
     }
 
-    /// Makes an application password for some services (all: empty). The text is shown once and kept nowhere.
+    /// Creates an app password for the given services, or for all if the list is empty. The
+    /// plaintext is returned once and never stored.
     pub async fn make_app_password(
         &self,
         actor: Actor,
@@ -25,8 +26,8 @@ impl Authenticator {
         self.inner.make_app_password(actor, account, name, services).await
     }
 
-    /// Takes an application password back: it works nowhere any more, and sessions that were begun with it end. False if
-    /// there is none.
+    /// Revokes an app password and ends the sessions that were authenticated with it. Returns
+    /// `false` if it does not exist.
     pub async fn revoke_app_password(
         &self,
         actor: Actor,
@@ -36,12 +37,13 @@ impl Authenticator {
         self.inner.revoke_app_password(actor, account, id).await
     }
 
-    /// Whether an account has a second factor.
+    /// Returns the second factor status of an account.
     pub fn totp(&self, account: AccountId) -> TotpState {
         self.inner.totp_state(account)
     }
 
-    /// Begins to set a second factor up; it counts once [`Authenticator::confirm_totp`] has seen a code.
+    /// Starts TOTP enrolment. The second factor takes effect once [`Authenticator::confirm_totp`]
+    /// has accepted a code.
     pub async fn begin_totp(
         &self,
         actor: Actor,
@@ -51,8 +53,9 @@ impl Authenticator {
         self.inner.totp_begin(actor, account, name).await
     }
 
-    /// Turns the second factor on, with a code that proves it. The recovery codes, shown once; `None` if the code is wrong. All
-    /// sessions of the account end; see [`Authenticator::go_on`].
+    /// Enables the second factor if the code is valid, and ends all sessions of the account (see
+    /// [`Authenticator::advance_session_epoch`]). Returns the recovery codes, which are shown only
+    /// once, or `None` if the code is wrong.
     pub async fn confirm_totp(
         &self,
         actor: Actor,
@@ -62,20 +65,22 @@ impl Authenticator {
         self.inner.totp_confirm(actor, account, code).await
     }
 
-    /// The identity of the session that has just turned the second factor on: all others of the account are over.
+    /// Moves an identity to the next session epoch, so that the session that enabled the second
+    /// factor survives while all other sessions of the account end.
     pub fn go_on(&self, identity: Identity) -> Identity {
         let mut identity = identity;
         identity.grant.epoch = Epoch { epoch: identity.grant.epoch }.next().epoch;
         identity
     }
 
-    /// Turns the second factor off. False if there is none.
+    /// Disables the second factor. Returns `false` if the account has none.
     pub async fn remove_totp(&self, actor: Actor, account: AccountId) -> Result<bool, ChangeError> {
         self.inner.totp_off(actor, account).await
     }
 
-    /// Signs on to the pages: as [`Authenticator::password`], and with the second factor where there is one.
-    /// [`Reason::SecondFactorWanted`] if the password is right and the code is missing.
+    /// Verifies a web UI login like [`Authenticator::verify_password`], including the second factor
+    /// if the account has one. Returns [`AuthError::SecondFactorWanted`] if the password is correct
+    /// and the code is missing.
     pub async fn web_password(
         &self,
         name: &str,

@@ -1,4 +1,5 @@
-//! The one way to a local password: whoever makes a user with one, or sets one, asks for a [`NewPassword`] and gives it.
+//! Setting local passwords. All code that creates a user with a password or sets a password builds
+//! a [`NewPassword`] and applies it.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::{
     remember::password_record::PasswordState,
 };
 
-/// A password that is about to be set, with all that is kept about it. Made once, for however many accounts get it.
+/// A password that is about to be set, with its derived credentials. It is computed once and can be
+/// applied to any number of accounts.
 pub struct NewPassword {
     ground: Arc<Ground>,
     verifier: PasswordVerifier,
@@ -21,13 +23,13 @@ pub struct NewPassword {
 }
 
 impl NewPassword {
-    /// Whether the user must choose another one at the first sign-on.
+    /// Sets whether the user must change the password at the first login.
     pub fn must_change(self, must_change: bool) -> Self {
         Self { must_change, ..self }
     }
 
-    /// Gives it to a local user. The changes belong behind the one that puts the account (or [`Change::SetPassword`]), in one
-    /// [`Change::All`] with it.
+    /// Sets the password on a local user. The returned changes must follow the change that stores
+    /// the account (or [`Change::SetPassword`]) in the same [`Change::All`].
     pub fn give(&self, account: &mut Account) -> Vec<Change> {
         let before = account.clone();
         let Kind::User(user) = &mut account.kind else { return Vec::new() };
@@ -42,8 +44,9 @@ impl NewPassword {
 }
 
 impl Authenticator {
-    /// Makes what is kept about a new password: argon2id and what else settings want. Waits as long as there is too much to do. Whether
-    /// it is good enough is asked before, by [`Authenticator::new_password_problem`].
+    /// Computes the Argon2id verifier and the derived credentials that the settings enable, waiting
+    /// while the pool is overloaded. The caller must first check the password with
+    /// [`Authenticator::new_password_problem`].
     pub async fn new_password(&self, password: &str) -> NewPassword {
         let verifier = self.hash_password(password).await;
         let derived = match Password::new(password) {
@@ -57,12 +60,13 @@ impl Authenticator {
         NewPassword { ground: self.inner.ground.clone(), verifier, derived, must_change: false }
     }
 
-    /// What settings ask of the passwords of local users.
+    /// Returns the password policy for local users.
     pub fn password_rules(&self) -> PasswordRules {
         PasswordRules::of(&*self.inner.people)
     }
 
-    /// Why a new password is not taken for a local user, in words; `None` if it is. `account`: as far as there is one already.
+    /// Returns why a new password is unacceptable for a local user, or `None` if it is acceptable.
+    /// `account` is `None` if the user does not exist yet.
     pub async fn new_password_problem(
         &self,
         account: Option<&Account>,
@@ -72,8 +76,8 @@ impl Authenticator {
         self.inner.new_password_problem(account, names, password).await
     }
 
-    /// Sets a local user's password, with all that is kept about it. Whether it is good enough was asked before. All sessions of the
-    /// account end.
+    /// Sets a local user's password and derived credentials, which ends all sessions of the
+    /// account. The caller must have checked the password policy.
     pub async fn set_password(
         &self,
         actor: Actor,
@@ -84,7 +88,7 @@ impl Authenticator {
         self.put_password(actor, account, &password).await.map(|_| ())
     }
 
-    /// The account with its new password.
+    /// Stores a new password and returns the updated account.
     pub async fn put_password(
         &self,
         actor: Actor,
@@ -99,12 +103,13 @@ impl Authenticator {
         Ok(new)
     }
 
-    /// How it stands with a local user's password.
+    /// Returns the age and expiry status of a local user's password.
     pub fn password_state(&self, account: &Account) -> PasswordState {
         self.inner.password_state(account)
     }
 
-    /// Lets a local user choose another password at the next sign-on, or no longer. False if there is no local password.
+    /// Sets or clears the requirement that a local user change the password at the next login.
+    /// Returns `false` if the account has no local password.
     pub async fn ask_for_new_password(
         &self,
         actor: Actor,
@@ -117,7 +122,8 @@ impl Authenticator {
         }
     }
 
-    /// What [`Self::ask_for_new_password`] changes, to be done together with other things. `None` if there is no local password.
+    /// Returns the change that [`Self::set_must_change_password`] makes, so that it can be combined
+    /// with others. Returns `None` if the account has no local password.
     pub fn asking_for_new_password(&self, account: &Account, must_change: bool) -> Option<Change> {
         self.inner.must_change(account, must_change)
     }

@@ -1,5 +1,5 @@
-//! Users change their own passwords: local ones here, those of mapped users in their directory. One that has expired is good for that
-//! alone.
+//! Self-service password changes. A local password is changed here, and a mapped user's password in
+//! the external directory. An expired password is valid for this purpose only.
 
 use std::sync::Arc;
 
@@ -15,18 +15,19 @@ use crate::{
     sasl::password::Claim,
 };
 
-/// Why a password stays as it was.
+/// The reason why a password was not changed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Unchanged {
-    /// The old one is not proven, or the new one is not taken: [`Reason::NewPassword`] says why.
+    /// The old password failed verification, or the new one was rejected with
+    /// [`AuthError::NewPassword`].
     #[error(transparent)]
     Refused(#[from] Reason),
-    /// It could not be kept.
+    /// The new password could not be stored.
     #[error(transparent)]
     Failed(#[from] ChangeError),
 }
 
-/// Whether users change this password here.
+/// Returns whether the user can change the password through Posthouse.
 fn may_renew(inner: &Inner, account: &Account) -> bool {
     match account.origin {
         AccountOrigin::Local => account.user().is_some_and(|user| user.password.is_some()),
@@ -36,7 +37,8 @@ fn may_renew(inner: &Inner, account: &Account) -> bool {
     }
 }
 
-/// What can be said against a new password once the old one is proven, and before a code is used up.
+/// Validates a new password. This runs after the old password is verified and before a second
+/// factor code is consumed.
 pub(crate) async fn judge(
     inner: &Inner,
     account: &Account,
@@ -59,13 +61,15 @@ pub(crate) async fn judge(
 }
 
 impl Authenticator {
-    /// Whether a user can change the password here: a local one, or one of a source that allows it.
+    /// Returns whether the user can change the password through Posthouse: it is local, or its
+    /// source allows changes.
     pub fn can_change_password(&self, account: &Account) -> bool {
         may_renew(&self.inner, account)
     }
 
-    /// Changes the password of who signs on with the old one from the pages, with the second factor where there is one; an expired
-    /// password is enough. All sessions of the account end; the identity is good for a new one.
+    /// Changes a password from the web UI. The user authenticates with the old password, which may
+    /// have expired, and with the second factor if there is one. All sessions of the account end,
+    /// and the returned identity can start a new one.
     pub async fn renew_password(
         &self,
         name: &str,
@@ -84,7 +88,8 @@ impl Authenticator {
         };
         let code = code.map(str::to_owned);
         let identity = self.checked(claim, code).await?;
-        // goes on to the end when the browser hangs up: half of it would be a password without its sessions ended
+        // The change runs in its own task so that it completes if the browser disconnects.
+        // Otherwise the password could change without the sessions being ended.
         let (auth, old, new) = (self.clone(), Password::new(old)?, Zeroizing::new(new.to_owned()));
         let change = async move {
             match identity.account.origin {
@@ -113,7 +118,7 @@ impl Authenticator {
         let new = Password::new(new)?;
         password::change::change(&inner.directories, &account, old, &new).await?;
         inner.cached.forget(account.id).await;
-        // what was wrong before may be right now
+        // A password that was wrong before the change may be correct now.
         inner.upstream.give_back_all(account.id).await;
         inner.cached.keep(&account, &new);
         let line =
@@ -122,7 +127,8 @@ impl Authenticator {
         let ended = inner.people.change(Actor::Account(account.id), Change::All(changes)).await;
         match ended {
             Ok(()) => Ok(self.go_on(identity)),
-            // The directory has the new password: nothing can be taken back.
+            // The external directory already has the new password, so the change cannot be rolled
+            // back.
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "sessions of a former password go on");
                 Ok(identity)

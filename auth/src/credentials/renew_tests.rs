@@ -1,4 +1,4 @@
-//! New passwords: which are taken, what is kept about them, and what one is good for that has expired.
+//! Tests of password changes: policy, derived credentials and expiry.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ fn test() -> Actor {
     Actor::System("test".to_owned())
 }
 
-/// With `anna`, as a page makes a user.
+/// Creates the user `anna` in the same way as the web UI.
 async fn site() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
     let fake = Fake::new();
     let (auth, folder) = authenticator(fake.clone()).await;
@@ -88,7 +88,8 @@ async fn a_password_that_must_be_changed_is_good_for_changing_it_only() {
     assert!(imap(&other_node, NEW).await.is_ok());
     assert_eq!(imap(&auth, OLD).await.unwrap_err(), Reason::WrongPassword);
 
-    // an administrator gives one for the first sign-on; a ticket and application passwords need no password
+    // An administrator sets an initial password. Kerberos tickets and app passwords do not depend
+    // on it.
     let given = auth.new_password("from the office").await.must_change(true);
     auth.put_password(test(), &anna(&fake), &given).await.unwrap();
     let (_, app) = auth.make_app_password(test(), anna(&fake).id, "phone", vec![]).await.unwrap();
@@ -112,7 +113,7 @@ async fn a_password_gets_too_old_and_its_age_begins_when_it_counts() {
     fake.set(key::PASSWORD_MAX_AGE, 0);
     assert!(imap(&auth, OLD).await.is_ok());
 
-    // from before there were records: it is as old as its first sign-on since
+    // A password without a record ages from its next login.
     fake.documents.lock().remove(&record);
     fake.set(key::PASSWORD_MAX_AGE, 30);
     assert!(imap(&auth, OLD).await.is_ok());

@@ -1,4 +1,4 @@
-//! Application passwords, second factors, and what a directory is asked.
+//! Tests of app passwords, second factors and directory outages.
 
 use std::{
     net::TcpListener,
@@ -55,10 +55,10 @@ async fn an_application_password_works_where_it_is_for_until_it_is_taken_back() 
         let got = plain(&auth, service, password).await;
         assert_eq!(got.is_ok(), works, "{service:?}: {got:?}");
     }
-    // never on the pages: there it could make others
+    // The web UI rejects app passwords, because a session there could create more of them.
     let web = auth.web_password("anna", &all, None, &origin(Service::Http, true)).await;
     assert_eq!(web.unwrap_err().label(), "not_allowed_here");
-    // nor for somebody else
+    // An app password does not work for another user.
     fake.put(user("bert", None));
     let bert = auth.password("bert", &all, &origin(Service::Imap, true)).await;
     assert_eq!(bert.unwrap_err(), Reason::WrongPassword);
@@ -81,7 +81,7 @@ async fn an_application_password_works_where_it_is_for_until_it_is_taken_back() 
     let ended = tokio::time::timeout(Duration::from_secs(8), standing.ended()).await;
     assert_eq!(ended, Ok(crate::Ended::CredentialRevoked));
     assert!(plain(&auth, Service::Submission, &scanner).await.is_ok());
-    // a disabled account has none
+    // The app passwords of a disabled account do not work.
     let account = fake.accounts.lock().iter().find(|a| a.id == anna).cloned().unwrap();
     fake.put(Account { state: State::Disabled("gone".into()), ..(*account).clone() });
     assert_eq!(plain(&auth, Service::Submission, &scanner).await.unwrap_err().label(), "disabled");
@@ -94,7 +94,7 @@ async fn a_second_factor_is_asked_for_on_the_pages_and_shuts_the_password_out_el
     let account = fake.accounts.lock().first().cloned().unwrap();
     let new = auth.begin_totp(test(), &account, "anna@example.test").await.unwrap();
     assert!(new.uri.contains(new.secret.as_str()));
-    // it does not count before a code has proven it
+    // The second factor has no effect until a code confirms it.
     assert!(auth.web_password("anna", "correct horse", None, &web).await.is_ok());
     assert_eq!(auth.confirm_totp(test(), anna, "000000").await.unwrap(), None);
     let code = |off: i64| auth.inner.code_now(anna, off).unwrap();
@@ -125,7 +125,7 @@ async fn a_second_factor_is_asked_for_on_the_pages_and_shuts_the_password_out_el
     fake.set(key::TOTP_APP_PASSWORDS_ONLY, 0);
     assert!(plain(&auth, Service::Imap, "correct horse").await.is_ok());
 
-    // guesses at the code lock the account, though the password is right each time
+    // Wrong codes cause a lockout even though the password is correct each time.
     for _ in 0..10 {
         let _ = sign_on(Some("000000x".into())).await;
     }
@@ -135,7 +135,7 @@ async fn a_second_factor_is_asked_for_on_the_pages_and_shuts_the_password_out_el
     assert!(sign_on(None).await.is_ok());
 }
 
-/// Controllers that take connections and say nothing.
+/// Adds a source whose domain controllers accept connections and never respond.
 fn black_holes(fake: &Fake, number: usize) -> (SourceId, Vec<TcpListener>) {
     let holes: Vec<_> = (0..number).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     let id = SourceId(fresh_id());
@@ -195,7 +195,7 @@ async fn with_the_directory_away_the_last_password_counts_and_nobody_waits_longe
         assert_eq!(got.map_err(|reason| reason.label()), outcome, "{name} {tried}");
         assert!(took < Duration::from_secs(5), "{name}: {took:?}");
     }
-    // the second one did not wait: the controllers are left alone
+    // A later login does not wait, because the circuit breakers are open.
     let began = Instant::now();
     assert!(auth.password("anna", "of the directory", &from).await.is_ok());
     assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());

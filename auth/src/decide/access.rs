@@ -1,4 +1,5 @@
-//! From where a service may be used, and by whom: [`AccessRule`] documents, and the one place that judges by them.
+//! Access rules: which users may use a service from which networks. This module defines and
+//! evaluates the [`AccessRule`] documents.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -9,32 +10,34 @@ use uuid::Uuid;
 
 use crate::{Reason, Service, people::People};
 
-/// A service, for somebody, only from some networks.
+/// A rule that restricts services to certain networks, for one group or for all users.
 ///
-/// Of the rules that name the service, those for groups of the user go before those for everybody: if there is one, only such
-/// rules count. The address must be in a network of one of the rules that count; if there are none, every address will do. A group that is
-/// disabled allows nothing any more, and what it forbids stays forbidden.
+/// Among the rules for a service, those for the user's groups take precedence: if any exists, the
+/// rules for all users are ignored. The client address must be in a network of one of the effective
+/// rules. If no rule applies, every address is allowed. The rules of a disabled group grant
+/// nothing, but their restrictions stay in force.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AccessRule {
-    /// What it is called.
+    /// The display name.
     pub name: String,
-    /// Services by [`Service::word`]; empty: all.
+    /// The services, by [`Service::keyword`]. An empty list means all services.
     pub services: Vec<String>,
-    /// Members of this group, nested ones too; `None`: everybody.
+    /// The group whose members, including nested ones, the rule applies to. `None` means all users.
     pub group: Option<Uuid>,
-    /// Networks from which the service may be used: addresses with or without a prefix length, and groups such as `@office`.
-    /// Empty: from nowhere.
+    /// The networks from which the services may be used: addresses with an optional prefix length,
+    /// and network groups such as `@office`. An empty list allows no address.
     pub networks: Vec<String>,
-    /// Switched off for a while.
+    /// Whether the rule is temporarily disabled.
     pub disabled: bool,
 }
 
-/// Most networks of one rule.
+/// The maximum number of networks in one rule.
 const MAX_NETWORKS: usize = 256;
 
 impl AccessRule {
-    /// What is wrong with it, in words: field and sentence.
+    /// Validates the rule. Returns the name of the invalid field and a message, or `None` if the
+    /// rule is valid.
     pub fn problem(&self) -> Option<(&'static str, String)> {
         if self.name.trim().is_empty() || self.name.len() > 200 {
             return Some(("name", "a rule has a name of at most 200 bytes".to_owned()));
@@ -61,12 +64,12 @@ impl AccessRule {
     }
 }
 
-/// An address range, such as `192.0.2.0/24`, or one address.
+/// An address range such as `192.0.2.0/24`, or a single address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network(IpNet);
 
 impl Network {
-    /// As [`posthouse_directory::networks`] reads it, and exactly one.
+    /// Parses exactly one network in the syntax of [`posthouse_directory::networks`].
     pub fn parse(text: &str) -> Option<Self> {
         match networks(text).ok()?.as_slice() {
             [network] => Some(Self(*network)),
@@ -74,30 +77,32 @@ impl Network {
         }
     }
 
-    /// Whether an address is in it. An IPv4 address in IPv6 clothes is the IPv4 address.
+    /// Returns whether the network contains `address`. An IPv4-mapped IPv6 address is treated as
+    /// IPv4.
     pub fn has(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
     }
 }
 
-/// Documents that rules are read from: those of the rules, and those of the networks that they name.
+/// The source documents of the access rules: the rules themselves and the named network groups.
 type Texts = [Vec<(Vec<u8>, Arc<str>)>; 2];
 
-/// The rules as they are now.
+/// Returns the current source documents of the access rules.
 pub(crate) fn texts(people: &dyn People) -> Texts {
     [Space::AccessRule, Space::Networks].map(|space| people.documents(space, &[]))
 }
 
-/// The rules as they were read from documents, with their networks.
+/// The parsed access rules with their resolved networks.
 #[derive(Default)]
 pub(crate) struct Rules {
-    /// Whether they are those of now is seen by where the texts stand: they are held, so nothing else comes to stand there.
+    /// The source documents, which are compared by pointer to detect changes. Holding them prevents
+    /// their addresses from being reused.
     texts: Texts,
     rules: Vec<(AccessRule, Vec<Network>)>,
 }
 
 impl Rules {
-    /// Whether they were read from these documents.
+    /// Returns whether the rules were parsed from exactly these documents.
     pub(crate) fn is_of(&self, texts: &Texts) -> bool {
         self.texts.iter().zip(texts).all(|(known, now)| {
             known.len() == now.len()
@@ -120,7 +125,7 @@ impl Rules {
         Self { texts, rules }
     }
 
-    /// Whether an account may use a service from an address.
+    /// Checks whether an account may use a service from an address.
     pub(crate) fn allow(
         &self,
         people: &dyn People,
@@ -138,16 +143,17 @@ impl Rules {
                 .iter()
                 .any(|(rule, _)| rule.names(Service::Jmap) && rule.group.is_none_or(is_in))
         };
-        // a group that was disabled opens nothing any more, and still closes
+        // The rules of a disabled group grant nothing but still restrict.
         if is_meant(|people, account| people.memberships(account)) {
             by(Service::Jmap)?;
         }
-        // who keeps mail or calendars within the office has done so by these rules, before there was JMAP
+        // Without a JMAP rule, the IMAP and DAV rules apply, so that existing restrictions on mail
+        // and calendars also cover JMAP.
         if !is_meant(|people, account| people.groups(account)) {
             by(Service::Imap)?;
             by(Service::Dav)?;
         }
-        // whoever is kept from the pages is kept from what they speak
+        // The web UI uses JMAP, so a user who is denied the web UI is also denied JMAP.
         by(Service::Http)
     }
 
@@ -168,7 +174,7 @@ impl Rules {
     }
 }
 
-/// Whether rules about a service allow it to somebody who is in these groups.
+/// Evaluates the rules for a service for a user who is a member of `groups`.
 fn judge(
     about: &[&(AccessRule, Vec<Network>)],
     groups: &[AccountId],
@@ -274,7 +280,7 @@ mod tests {
             let got = now().allow(&*fake, who, service, address.parse().unwrap());
             assert_eq!(got.is_ok(), allowed, "{service:?} {address}: {got:?}");
         }
-        // networks that have a name are those of now
+        // Named network groups resolve to their current contents.
         let named = rule(&["smtp"], None, &["@office", "10.0.0.1"], false);
         assert_eq!(named.problem(), None);
         assert_eq!(rule(&[], None, &["@a, @b"], false).problem().map(|p| p.0), Some("networks"));
@@ -291,7 +297,7 @@ mod tests {
         fake.documents.lock().insert(office, "203.0.113.0/24".into());
         assert!(!before.is_of(&texts(&*fake)), "another office is seen at once");
         assert_eq!(all.map(sends), [false, false, true, true]);
-        // who is in a group that was disabled: it opens nothing any more, and still closes
+        // The rules of a disabled group grant nothing but still restrict.
         let home = AccountId(fresh_id());
         let locked = rule(&["pop3"], Some(home.0), &[], false);
         let change = Change::PutDocument {
@@ -313,7 +319,7 @@ mod tests {
         }
         let known = now();
         assert!(known.is_of(&texts(&*fake)));
-        // one that cannot be read locks out rather than lets in
+        // An unparsable rule denies access.
         let broken = (Space::AccessRule, vec![9; 16]);
         fake.documents.lock().insert(broken, "{".into());
         assert!(!known.is_of(&texts(&*fake)), "it is seen at once");

@@ -1,5 +1,6 @@
-//! Acting as somebody else (RFC 4422 §2: the authorization identity): a service account, such as a migration tool or a gateway,
-//! opens the mailboxes of others with its own name and secret. Every use is in the audit log before it takes effect.
+//! Proxy authorization (the authorization identity of RFC 4422 §2). A service account, such as a
+//! migration tool or a gateway, opens other users' mailboxes with its own credentials. Every use of
+//! a proxy grant is written to the audit log before it takes effect.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -21,33 +22,37 @@ use crate::{
     reason::escaped,
 };
 
-/// How long a sign-on waits for its line in the audit log.
+/// How long a login waits for its audit entry to be written.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Longest list of networks in bytes.
+/// The maximum length of the network list, in bytes.
 const MAX_NETWORKS: usize = 4_096;
-/// Most users and groups, and most domains, of one right.
+/// The maximum number of accounts, and of domains, in one grant.
 const MAX_TARGETS: usize = 100;
 
-/// The right of an account, or of the members of a group, to act as others: from where, for what, and as whom.
+/// The right of an account, or of a group's members, to act as other users. It can be limited by
+/// network, service and target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ProxyGrant {
-    /// From where: networks, addresses and groups such as `@office`, with commas between them; empty: from everywhere.
+    /// The allowed networks, addresses and network groups such as `@office`, separated by commas.
+    /// An empty string allows every address.
     pub networks: String,
-    /// For which services, by [`Service::word`]; empty: for all that know authorization identities.
+    /// The allowed services, by [`Service::keyword`]. An empty list allows every service that
+    /// supports authorization identities.
     pub services: Vec<String>,
-    /// As these users, and as members of these groups, nested ones too. With [`ProxyGrant::domains`] empty, too: as everybody.
+    /// The target users and groups, including nested members. If this and [`ProxyGrant::domains`]
+    /// are both empty, every user is a valid target.
     pub accounts: Vec<Uuid>,
-    /// As the users of these domains.
+    /// The domains whose users are valid targets.
     pub domains: Vec<Uuid>,
 }
 
-/// Services whose sign-on has a field for whom to act as.
+/// The services whose authentication carries an authorization identity.
 pub(crate) const PROXY_SERVICES: &[Service] =
     &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
 
-/// What stands in the directory. Older programs know `networks` alone, and a list that they cannot read allows nothing: with them
-/// a limited right is none, not an unlimited one.
+/// The stored form of a proxy grant. Older releases read only `networks`, and an unparsable list
+/// allows nothing, so they treat a limited grant as no grant rather than as an unlimited one.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Kept {
@@ -59,7 +64,8 @@ pub struct Kept {
 const FOR_NEWER_PROGRAMS: &str = "limited, see below";
 
 impl ProxyGrant {
-    /// What is wrong with it, in words: field and sentence.
+    /// Validates the grant. Returns the name of the invalid field and a message, or `None` if the
+    /// grant is valid.
     pub fn problem(&self) -> Option<(&'static str, String)> {
         if self.networks.len() > MAX_NETWORKS {
             return Some(("networks", format!("at most {MAX_NETWORKS} bytes")));
@@ -94,7 +100,8 @@ impl ProxyGrant {
         serde_json::to_string(&kept)
     }
 
-    /// Whether it counts for this place. A list of networks that cannot be read allows nothing.
+    /// Returns whether the grant applies to this service and address. An unparsable network list
+    /// allows nothing.
     fn covers(&self, people: &dyn People, service: Service, address: IpAddr) -> bool {
         let address = address.to_canonical();
         let inside = self.networks.trim().is_empty()
@@ -103,7 +110,7 @@ impl ProxyGrant {
         inside && (self.services.is_empty() || self.services.iter().any(|s| s == service.word()))
     }
 
-    /// Whether it opens the mailbox of `target`, who is in these groups.
+    /// Returns whether the grant covers `target`, which is a member of `groups`.
     fn opens(&self, target: &Account, groups: impl FnOnce() -> Vec<AccountId>) -> bool {
         if self.accounts.is_empty() && self.domains.is_empty() {
             return true;
@@ -115,7 +122,8 @@ impl ProxyGrant {
     }
 }
 
-/// Whether `account` may act as `target` at this place: its directory lets it open the mailbox, or it has a right, of its own or of a group.
+/// Returns whether `account` may act as `target` for this service and address, either as a delegate
+/// of the mailbox or through a grant of its own or of one of its groups.
 pub(crate) fn may_act(
     ground: &Ground,
     account: AccountId,
@@ -134,10 +142,10 @@ pub(crate) fn may_act(
         .any(|grant| grant.opens(target, || ground.people.groups(target.id)))
 }
 
-/// Lets people act as others.
+/// Authorizes requests to act as another user.
 pub(crate) struct Acting {
     admission: Arc<Admission>,
-    /// Who opened which shared mailbox, as far as it was written down.
+    /// Limits audit entries to one per hour for each delegate and shared mailbox.
     openings: Hourly<(AccountId, AccountId)>,
 }
 
@@ -146,14 +154,15 @@ impl Acting {
         Self { admission, openings: Hourly::default() }
     }
 
-    /// Whom a proven identity acts as, as the client asked by `authzid` (empty: itself).
+    /// Applies the authorization identity `authzid` to an authenticated identity. An empty
+    /// `authzid` leaves the identity unchanged.
     pub(crate) async fn act(
         &self,
         identity: Identity,
         authzid: &str,
         origin: &Origin,
     ) -> Result<Identity, Reason> {
-        // LDAP says `u:` before a name (RFC 4513 §5.2.1.8)
+        // LDAP prefixes a user name with `u:` (RFC 4513 §5.2.1.8).
         let user = authzid.strip_prefix("u:").filter(|_| origin.service == Service::Ldap);
         let authzid = user.unwrap_or(authzid);
         if authzid.is_empty() {
@@ -162,7 +171,8 @@ impl Acting {
         let ground = &self.admission.ground;
         let people = &ground.people;
         let mut authzid = ground.full_name(authzid, origin);
-        // With a ticket, programs send here what the user has entered as his name.
+        // With Kerberos, clients send the login name that the user entered as the authorization
+        // identity.
         if let Some((own, mailbox)) = delegates::split(ground, &authzid, origin)
             && people.login(&own).is_some_and(|own| own.id == identity.account.id)
         {
@@ -177,7 +187,8 @@ impl Acting {
         if !may_act(ground, identity.account.id, &named, (origin.service, origin.address)) {
             return Err(refused());
         }
-        // Its second factor is not asked for: it is not the target who signs on.
+        // The target's second factor is not required, because the target is not the user who
+        // authenticates.
         let target = self.admission.opened(named, identity.mechanism, origin)?;
         if target.rights != Rights::None && identity.rights != Rights::Full {
             return Err(refused());
@@ -194,13 +205,14 @@ impl Acting {
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
             name = %escaped(&service.name), acts_as = %escaped(&target.account.name), "acts as somebody else"
         );
-        // It ends with the service account's own sign-on and right. Whoever acts as an administrator reads mail, and administers nothing.
+        // The session also depends on the service account's own credentials and grant. Acting as an
+        // administrator gives access to the mailbox but no administrative rights.
         let grant = Grant { acting: Some(Box::new(identity.grant)), ..target.grant.clone() };
         Ok(Identity { rights: Rights::None, acting: Some(service), grant, ..target })
     }
 }
 
-/// Nobody acts without a trace: where the audit log cannot be written, the sign-on fails.
+/// Writes the audit entry for a proxy login. The login fails if the entry cannot be written.
 async fn record(
     ground: &Ground,
     service: AccountId,
@@ -219,7 +231,7 @@ async fn record(
     }
 }
 
-/// Who may act as others.
+/// Returns all proxy grants.
 pub(crate) fn all(people: &dyn People) -> Vec<(AccountId, ProxyGrant)> {
     let read = |(key, text): (Vec<u8>, Arc<str>)| {
         let id = <[u8; 16]>::try_from(key).ok()?;
@@ -228,7 +240,7 @@ pub(crate) fn all(people: &dyn People) -> Vec<(AccountId, ProxyGrant)> {
     people.documents(Space::Proxy, &[]).into_iter().filter_map(read).collect()
 }
 
-/// The change that grants the right to act as others, or takes it back.
+/// Returns the change that stores a proxy grant, or revokes it if `grant` is `None`.
 pub(crate) fn granting(
     account: AccountId,
     grant: Option<&ProxyGrant>,
@@ -255,7 +267,7 @@ mod tests {
         account
     }
 
-    /// PLAIN with the service account's password, as somebody.
+    /// Authenticates with PLAIN as `authcid` and requests the authorization identity `authzid`.
     async fn plain(auth: &Authenticator, who: &str, as_whom: &str) -> Result<Identity, Reason> {
         let mut exchange = auth.start("PLAIN", origin(Service::Imap, true)).unwrap();
         match exchange.step(format!("{as_whom}\0{who}\0secret").as_bytes()).await {
@@ -312,7 +324,7 @@ mod tests {
                 written.iter().all(|line| line.contains(as_whom) && line.contains("192.0.2.1"))
             );
         }
-        // what it administers stays behind
+        // The target's administrative rights are not inherited.
         let boss = plain(&auth, "root-tool", "boss").await.unwrap();
         assert_eq!(boss.rights, Rights::None);
         assert_eq!(boss.acting.unwrap().name, "root-tool");
@@ -383,7 +395,7 @@ mod tests {
             (grant(&[], &[ben.id.0], &[]), false, true),
             (grant(&[], &[team], &[]), true, false),
             (grant(&[], &[], &[anna.domain.0]), true, ben.domain == anna.domain),
-            // what was removed opens nothing
+            // A deleted account or domain matches no target.
             (grant(&[], &[nobody], &[]), false, false),
             (grant(&[], &[], &[nobody]), false, false),
         ] {
@@ -394,13 +406,14 @@ mod tests {
                 let got = plain(&auth, "tool", whom).await;
                 assert_eq!(got.is_ok(), allowed, "{grant:?} as {whom}");
             }
-            // a program that knows networks alone does not take a limited right for an unlimited one
+            // An older release, which reads only `networks`, must not treat a limited grant as
+            // unlimited.
             let text = fake.document(Space::Proxy, tool.id.0.as_bytes()).unwrap();
             let old: serde_json::Value = serde_json::from_str(&text).unwrap();
             let unlimited = parse_networks(old["networks"].as_str().unwrap()).is_ok();
             assert_eq!(unlimited, grant == ProxyGrant::default(), "{text}");
         }
-        // what is open ends when the right no longer reaches that far
+        // An open session ends when the grant stops covering its target.
         auth.set_proxy(actor(), tool.id, Some(&grant(&[], &[team], &[]))).await.unwrap();
         let identity = plain(&auth, "tool", "anna").await.unwrap();
         let open = auth.watch(&identity, &origin(Service::Imap, true));

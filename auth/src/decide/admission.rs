@@ -1,5 +1,5 @@
-//! Who is let in once he is proven: by the state of the account, the access rules, the age of the password and the second factor. All mechanisms
-//! end here.
+//! Decides whether an authenticated user is admitted, based on the account state, access rules,
+//! password expiry and second factor. Every mechanism ends with this check.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(crate) struct Admission {
     rules: Mutex<Arc<Rules>>,
 }
 
-/// Whether the second factor is asked for in the same breath: on the sign-on page alone.
+/// Returns whether the login can prompt for the second factor. Only the web UI's login form can.
 pub(crate) fn asks_for_code(mechanism: Mechanism, service: Service) -> bool {
     service == Service::Http && mechanism == Mechanism::Password
 }
@@ -29,7 +29,7 @@ impl Admission {
         Self { ground, rules: Mutex::default() }
     }
 
-    /// The identity of a proven account, if it may be used, from where it comes. All mechanisms end here.
+    /// Returns the identity of an authenticated account if it may be used from this origin.
     pub(crate) fn identity(
         &self,
         account: Arc<Account>,
@@ -39,7 +39,8 @@ impl Admission {
         self.identity_by(account, mechanism, origin, None)
     }
 
-    /// As [`Admission::identity`], proven by an application password.
+    /// Works like [`Admission::admit`] for a login that may have used an app password or a
+    /// registered certificate.
     pub(crate) fn identity_by(
         &self,
         account: Arc<Account>,
@@ -58,7 +59,8 @@ impl Admission {
         Ok(identity)
     }
 
-    /// An account that may be used from there. How it was proven, and by whom, is not asked.
+    /// Checks only the account state and the access rules, regardless of how the user
+    /// authenticated.
     pub(crate) fn named(
         &self,
         account: Arc<Account>,
@@ -70,7 +72,7 @@ impl Admission {
         self.there(account, mechanism, origin, credential)
     }
 
-    /// An account that somebody else may act as from there.
+    /// Checks that another user may act as this account from this origin.
     pub(crate) fn opened(
         &self,
         account: Arc<Account>,
@@ -94,8 +96,9 @@ impl Admission {
         Ok(Identity { account, mechanism, rights, grant, acting: None })
     }
 
-    /// A program cannot ask for the second factor: whoever has one uses application passwords there, or tickets. The setting does
-    /// not concern the pages: a session there is never begun with the password alone.
+    /// Rejects a password-only login to an account that has a second factor. Mail clients cannot
+    /// prompt for a code, so they must use an app password or Kerberos. The setting that relaxes
+    /// this does not apply to HTTP, where the password alone never starts a session.
     fn allow_password_alone(&self, account: AccountId, service: Service) -> Result<(), Reason> {
         let strict =
             service == Service::Http || self.ground.people.flag(key::TOTP_APP_PASSWORDS_ONLY);
@@ -106,7 +109,7 @@ impl Admission {
         }
     }
 
-    /// The access rules as they are now; read anew only if one was changed.
+    /// Returns the current access rules, which are parsed again only after a change.
     pub(crate) fn rules(&self) -> Arc<Rules> {
         let texts = access::texts(&*self.ground.people);
         let mut known = self.rules.lock();
@@ -116,7 +119,7 @@ impl Admission {
         known.clone()
     }
 
-    /// Judges the start of a session by the access rules.
+    /// Checks a new session against the access rules.
     pub(crate) fn allow_here(&self, account: AccountId, origin: &Origin) -> Result<(), Reason> {
         self.rules().allow(&*self.ground.people, account, origin.service, origin.address)
     }

@@ -1,5 +1,6 @@
-//! Shared mailboxes, such as `info@`: nobody signs on as one. Whom its directory lets open it signs on with the own name and password, and acts
-//! as the mailbox.
+//! Delegate access to shared mailboxes such as `info@`. A shared mailbox cannot log in. Its
+//! delegates, as defined in its directory, authenticate with their own credentials and act as the
+//! mailbox.
 
 use posthouse_directory::{Account, AccountId, Actor, Change};
 
@@ -7,7 +8,7 @@ use crate::{
     Origin, decide::acting::PROXY_SERVICES, ground::Ground, hourly::Hourly, reason::escaped,
 };
 
-/// Whether the directory lets somebody open a mailbox: the user, or a group that he is in.
+/// Returns whether `account` is a delegate of `mailbox`, directly or through a group.
 pub(crate) fn is_delegate(ground: &Ground, account: AccountId, mailbox: AccountId) -> bool {
     let delegates = ground.people.delegates(mailbox);
     !delegates.is_empty()
@@ -15,13 +16,14 @@ pub(crate) fn is_delegate(ground: &Ground, account: AccountId, mailbox: AccountI
             || ground.people.groups(account).iter().any(|group| delegates.contains(group)))
 }
 
-/// Mail programs have one field for the name. So the mailbox stands behind it, as with Exchange: `EXAMPLE\anna\info`, `anna@example.test\info`,
-/// or with `/`. Returns both names; `None`: it is one name.
+/// Splits a login name into the user and the shared mailbox. Mail clients have only one name field,
+/// so the mailbox is appended as in Exchange: `EXAMPLE\anna\info`, `anna@example.test\info`, or the
+/// same with `/`. Returns `None` for an ordinary login name.
 pub(crate) fn split(ground: &Ground, name: &str, origin: &Origin) -> Option<(String, String)> {
     let people = &ground.people;
     let (own, mailbox) = name.rsplit_once(['\\', '/'])?;
     if !own.contains(['@', '\\']) && !name.contains('/') {
-        // `EXAMPLE\\anna`: a user of a domain
+        // `EXAMPLE\anna` is a domain and a user, not a user and a mailbox.
         return None;
     }
     let has_both = !own.is_empty() && !mailbox.is_empty();
@@ -30,7 +32,7 @@ pub(crate) fn split(ground: &Ground, name: &str, origin: &Origin) -> Option<(Str
     }
     let own = ground.full_name(own, origin);
     people.login(&own)?;
-    // of the same domain, if there is one of that name
+    // A mailbox in the user's own domain is preferred.
     let near = match (own.rsplit_once('@'), own.split_once('\\')) {
         _ if mailbox.contains('@') => None,
         (Some((_, domain)), _) => Some(format!("{mailbox}@{domain}")),
@@ -41,7 +43,8 @@ pub(crate) fn split(ground: &Ground, name: &str, origin: &Origin) -> Option<(Str
     Some((own, near.unwrap_or_else(|| mailbox.to_owned())))
 }
 
-/// Writes down who opens whose mailbox, not more often than every hour: mail programs do it all day. Nobody waits for it.
+/// Audits a delegate's access to a shared mailbox at most once an hour, because mail clients
+/// reconnect all day. The entry is written in the background.
 pub(crate) fn note(
     ground: &Ground,
     written: &Hourly<(AccountId, AccountId)>,
@@ -115,13 +118,13 @@ mod tests {
             ("ben/info", "not_authorized"),
             ("anna/nobody", "not_authorized"),
             ("nobody/info", "unknown_user"),
-            // the domain is called like a user, and nobody in it so
+            // The domain part matches a user's name, but the domain has no such user.
             ("ANNA\\info2", "unknown_user"),
             ("\\info", "unknown_user"),
         ] {
             assert_eq!(sign_on(&auth, name).await.unwrap_err().label(), label, "{name}");
         }
-        // by a group, and no longer than he is in it
+        // Access through a group ends with the membership.
         let team = AccountId(posthouse_directory::fresh_id());
         fake.delegates.lock().insert(info.id, vec![team]);
         fake.groups.lock().insert(ben.id, vec![team]);
@@ -139,7 +142,7 @@ mod tests {
         let mut exchange = auth.start("PLAIN", origin(Service::Imap, true)).unwrap();
         let step = exchange.step(b"info\0anna\0secret").await;
         assert!(matches!(step, Step::Done { identity, .. } if identity.account.id == info.id));
-        // The pages have a session of the user alone.
+        // A web session always belongs to the user alone.
         let web = auth.password("anna/info", "secret", &origin(Service::Http, true)).await;
         assert_eq!(web.unwrap_err().label(), "unknown_user");
     }

@@ -1,4 +1,5 @@
-//! Who must go: sessions end when what they were begun with no longer holds, whoever changed it and on whichever node.
+//! Ends sessions whose account, credentials or permissions have become invalid, regardless of the
+//! node on which the change was made.
 
 mod grant;
 mod standing;

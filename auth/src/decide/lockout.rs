@@ -1,9 +1,11 @@
-//! Lock-out after repeated failures, per account and per address.
+//! Lockout after repeated failures, per account and per address.
 //!
-//! Failures are counted in memory on the node that sees them, which tells the others in steps ([`shared`]); the lock itself is
-//! replicated at once, several at a time. So a flood of failures does not become a flood of writes. Names that nobody has are not
-//! counted: all their sign-ons fail anyway.
-//! The lock concerns passwords. Tickets cannot be guessed, so a stranger can keep nobody with a ticket out.
+//! Each node counts failures in memory and publishes them to the other nodes in increments
+//! ([`shared`]). Locks are replicated immediately, in batches. A flood of failures therefore does
+//! not cause a flood of writes. Unknown names are not counted, because their logins fail anyway.
+//!
+//! A lock applies to passwords only. Kerberos tickets cannot be guessed, so an attacker cannot lock
+//! out a user who has a ticket.
 
 mod shared;
 
@@ -17,22 +19,24 @@ use tokio::sync::mpsc;
 use crate::people::People;
 use shared::Shared;
 
-/// Space of the replicated locks.
+/// The ephemeral space that holds the replicated locks.
 const SPACE: &str = "lockout";
-/// Most subjects that are counted at a time. When there are more, those that were quiet longest are forgotten.
+/// The maximum number of subjects with failure counters. Beyond it, stale counters and then those
+/// with the fewest failures are evicted.
 const MAX_COUNTED: usize = 65_536;
-/// Most locks that wait to be replicated. Beyond, a lock holds on this node only.
+/// The maximum number of locks queued for replication. Further locks apply on this node only.
 const MAX_WAITING: usize = 1_024;
-/// Most locks in one write.
+/// The maximum number of locks in one write.
 const BATCH: usize = 64;
 
-/// What is locked.
+/// The subject of a failure counter or lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
     Account(AccountId),
-    /// Codes of the account's second factor: who guesses at them knows the password, so only a right code forgets the wrong ones.
+    /// The account's second factor. An attacker who guesses codes already knows the password, so
+    /// only a correct code resets this counter.
     SecondFactor(AccountId),
-    /// An address; an IPv6 /64 counts as one.
+    /// A client address. An IPv6 /64 counts as one address.
     Network(IpAddr),
 }
 
@@ -51,7 +55,8 @@ impl Subject {
     }
 }
 
-/// Failures in this window and the one before: enough to estimate a sliding window in constant space.
+/// The failure counts of the current and previous windows, which approximate a sliding window in
+/// constant space.
 #[derive(Clone, Copy, Debug)]
 struct Count {
     window: u64,
@@ -68,7 +73,7 @@ impl<K> Default for Counters<K> {
 }
 
 impl<K: Copy + Eq + Hash> Counters<K> {
-    /// Counts a failure; how many there were within the window.
+    /// Counts a failure and returns the number of failures in the sliding window.
     fn fail(&mut self, subject: K, at: Timestamp, length: Duration) -> u64 {
         let length = (length.as_millis() as u64).max(1);
         let window = at.0 / length;
@@ -86,7 +91,8 @@ impl<K: Copy + Eq + Hash> Counters<K> {
         u64::from(count.now) + slid
     }
 
-    /// Forgets what is older than the last window, and if that is nothing, the quieter half.
+    /// Evicts counters older than the previous window. If that frees no space, evicts the half with
+    /// the fewest failures.
     fn forget(&mut self, window: u64) {
         self.0.retain(|_, count| count.window + 1 >= window);
         if self.0.len() < MAX_COUNTED {
@@ -107,14 +113,14 @@ impl<K: Copy + Eq + Hash> Counters<K> {
 
 #[derive(Default)]
 struct State {
-    /// What was not told to other nodes yet.
+    /// Failures that have not been published to other nodes yet.
     accounts: Counters<Subject>,
     networks: Counters<IpAddr>,
-    /// Locks that are not replicated yet, until when.
+    /// Locks that are not replicated yet, with their expiry times.
     pending: HashMap<Subject, Timestamp>,
 }
 
-/// Counts failures and knows who is locked out.
+/// Counts failures and tracks which subjects are locked out.
 pub(crate) struct Lockout {
     people: Arc<dyn People>,
     state: Arc<Mutex<State>>,
@@ -123,7 +129,7 @@ pub(crate) struct Lockout {
 }
 
 impl State {
-    /// Counts a failure; how many there were here that others do not know of.
+    /// Counts a failure and returns the number of local failures that have not been published.
     fn fail(&mut self, subject: Subject, at: Timestamp, length: Duration) -> u64 {
         match subject {
             Subject::Account(_) | Subject::SecondFactor(_) => {
@@ -142,7 +148,7 @@ impl State {
 }
 
 impl Lockout {
-    /// Starts the task that replicates locks; it ends when this is dropped.
+    /// Spawns the task that replicates locks. The task ends when this value is dropped.
     pub(crate) fn new(people: Arc<dyn People>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
         let state = Arc::new(Mutex::new(State::default()));
@@ -156,7 +162,7 @@ impl Lockout {
         pending || self.people.ephemeral(SPACE, &subject.key()).is_some()
     }
 
-    /// Counts a failure; true if the subject is locked from now on.
+    /// Counts a failure and returns `true` if it locks the subject.
     pub(crate) fn fail(&self, subject: Subject, now: Timestamp) -> bool {
         let length = Duration::from_secs(self.people.integer(key::LOCKOUT_SECONDS));
         let limit = self.people.integer(match subject {
@@ -183,12 +189,12 @@ impl Lockout {
         true
     }
 
-    /// The subject has proven who it is: earlier failures do not count any more.
+    /// Resets the account's failure count after a successful login.
     pub(crate) fn succeed(&self, account: AccountId) {
         self.forgive(Subject::Account(account));
     }
 
-    /// The code of the second factor was right: wrong ones do not count any more.
+    /// Resets the count of wrong codes after a correct second factor code.
     pub(crate) fn code_fits(&self, account: AccountId) {
         self.forgive(Subject::SecondFactor(account));
     }
@@ -204,13 +210,13 @@ impl Lockout {
         });
     }
 
-    /// Whether other nodes know of all failures that they are told.
+    /// Returns whether all queued increments have been processed.
     #[cfg(test)]
     pub(crate) fn is_settled(&self) -> bool {
         self.shared.is_settled()
     }
 
-    /// Ends a lock everywhere.
+    /// Removes a lock on all nodes.
     pub(crate) async fn unlock(&self, subject: Subject, actor: Actor, now: Timestamp) {
         {
             let mut state = self.state.lock();
@@ -263,7 +269,7 @@ async fn replicate(
                     }
                 }
             }
-            // The lock holds here until it ends; other nodes count for themselves.
+            // The lock applies on this node until it expires. Other nodes keep their own counts.
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "a lock-out holds on this node only");
             }
@@ -280,13 +286,14 @@ mod tests {
 
     #[test]
     fn the_limit_is_reached_by_failures_within_the_window_only() {
-        // (seconds of failures, limit, does the last one lock?)
+        // Each case holds the failure times in seconds, the limit, and whether the last failure
+        // locks.
         for (seconds, limit, locks) in [
             (&[0, 1, 2][..], 3, true),
             (&[0, 1], 3, false),
             (&[0, 1, 299], 3, true),
             (&[0, 1, 601], 3, false),
-            (&[0, 0, 0, 0, 301], 5, false), // four slide out slowly: 3.98 + 1 < 5
+            (&[0, 0, 0, 0, 301], 5, false), // The first four failures decay gradually: 3.98 + 1 < 5.
             (&[299, 299, 299, 299, 300], 5, true),
             (&[0, 400, 800, 1200], 3, false),
         ] {

@@ -1,5 +1,6 @@
-//! When SCRAM is offered. Clients take the strongest mechanism that they see and do not try another when it fails: so it is
-//! offered, unless settings say otherwise, only where it works for everybody who could sign on with a password.
+//! Decides whether SCRAM is advertised. Clients choose the strongest advertised mechanism and do
+//! not fall back if it fails. Unless the settings say otherwise, SCRAM is therefore advertised only
+//! if it works for every user who can log in with a password.
 
 use std::{
     collections::HashSet,
@@ -21,10 +22,10 @@ use crate::{
     },
 };
 
-/// How often it is looked at while accounts change.
+/// The minimum interval between checks while accounts change.
 const PAUSE: Duration = if cfg!(test) { Duration::from_millis(5) } else { Duration::from_secs(2) };
 
-/// Whether everybody could use it when that was last looked at.
+/// The cached result of checking whether every user can use SCRAM.
 pub(crate) struct Everybody {
     ground: Arc<Ground>,
     can: AtomicBool,
@@ -46,13 +47,15 @@ impl Everybody {
         }
     }
 
-    /// Whether clients see -PLUS. Programs that take it when they see it, and find then that they cannot bind, have no way on: mutt
-    /// and neomutt with GNU SASL do so. It works for clients that are told to use it, listed or not.
+    /// Returns whether SCRAM-SHA-256-PLUS is advertised. Some clients, such as mutt and neomutt
+    /// with GNU SASL, choose it whenever it is advertised and then fail because they cannot do
+    /// channel binding. Clients that are configured to use it can do so even if it is not
+    /// advertised.
     pub(crate) fn lists_plus(&self) -> bool {
         self.ground.people.flag(key::SCRAM_PLUS)
     }
 
-    /// Something changed in the directory: looks again, behind whoever asks, and not all the time.
+    /// Schedules a rate-limited background check after a directory change.
     pub(crate) fn look(self: &Arc<Self>) {
         self.stale.store(true, Ordering::SeqCst);
         if self.looking.swap(true, Ordering::SeqCst) {
@@ -63,7 +66,7 @@ impl Everybody {
             while let Some(everybody) = everybody.upgrade() {
                 if !everybody.stale.swap(false, Ordering::SeqCst) {
                     everybody.looking.store(false, Ordering::SeqCst);
-                    // Who came in between has only marked it.
+                    // A concurrent caller may have set `stale` without starting a task.
                     if everybody.stale.load(Ordering::SeqCst) {
                         everybody.look();
                     }
@@ -79,7 +82,8 @@ impl Everybody {
     }
 }
 
-/// Whether there is somebody, and everybody who has a password has keys here and no other kind of password.
+/// Returns whether at least one user can log in with a password, and every such user is local, has
+/// SCRAM keys and has no app password.
 fn everybody_can(ground: &Ground) -> bool {
     let with_password = |account: &Account| {
         let local = account.origin == AccountOrigin::Local;
@@ -98,7 +102,7 @@ fn everybody_can(ground: &Ground) -> bool {
     })
 }
 
-/// Whose clients have passwords of their own.
+/// Returns the accounts that have app passwords.
 fn application_passwords(ground: &Ground) -> HashSet<AccountId> {
     let documents = ground.people.documents(Space::Credential, &[]);
     let others = documents.iter().filter(|(_, text)| !certificates::is_certificate(text));

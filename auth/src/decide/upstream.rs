@@ -1,9 +1,12 @@
-//! What may be asked of a domain controller: so few wrong passwords of one account that nobody can lock it in the directory through
-//! us, and none of them twice.
+//! Limits the wrong passwords that are sent to a domain controller, so that an attacker cannot lock
+//! an account in the external directory through Posthouse. The same wrong password is never sent
+//! twice.
 //!
-//! A wrong password takes a place for the length of a window, under a keyed hash of it, replicated. The first wrong one of an account
-//! is noticed afterwards; once there is one, a place is taken before the controller is asked, which tells nobody what it is for until
-//! the answer is there. What was sent and not answered keeps a place, too. Whoever has no majority uses half of the places.
+//! Each wrong password occupies a replicated slot, which holds its keyed hash, for the length of a
+//! window. An account's first failure is recorded after the fact. From then on, a slot is reserved
+//! with a random value before the controller is contacted, and receives the hash only after the
+//! response. An attempt that gets no response also keeps a slot. A node without a quorum uses half
+//! of the slots.
 
 use std::{
     collections::HashMap,
@@ -30,19 +33,20 @@ use crate::{
 
 const SPACE: &str = "upstream-failure";
 const PURPOSE: &str = "wrong password";
-/// How long a sign-on waits for its turn: tries of one account go one after another.
+/// How long a login waits in the queue that serialises the attempts of one account.
 const TURN: Duration = Duration::from_secs(2);
-/// How long it waits until a failure is replicated.
+/// How long a login waits for a failure to be replicated.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Most accounts whose failures are remembered on this node alone.
+/// The maximum number of accounts whose failures are recorded on this node only.
 const MAX_ACCOUNTS: usize = 65_536;
 
-/// Accounts are spread over so many queues.
+/// The number of queues over which accounts are distributed.
 const QUEUES: usize = 1_024;
 
 type Hash = [u8; 8];
 
-/// How long somebody who was proven from an address is let through once more when others have used up the places.
+/// How long a successful login from an address allows one extra attempt from there when all slots
+/// are occupied.
 const CREDIT: Duration = Duration::from_secs(12 * 3_600);
 
 pub(crate) struct Upstream {
@@ -50,9 +54,9 @@ pub(crate) struct Upstream {
     turns: Vec<Semaphore>,
     spare: Semaphore,
     random: RandomState,
-    /// Failures that could not be replicated: hash and until when.
+    /// Failures that could not be replicated, as hash and expiry time.
     failures: Mutex<HashMap<AccountId, Vec<(Hash, Timestamp)>>>,
-    /// Who was proven from where, and until when that is worth one guess.
+    /// The expiry time of the extra attempt for each account and network with a successful login.
     credits: Mutex<HashMap<(AccountId, IpAddr), Timestamp>>,
 }
 
@@ -81,9 +85,12 @@ impl Upstream {
         }
     }
 
-    /// Asks the account's directory about a proof, if that can do no harm there. Waiting for the turn, for a place and for the directory
-    /// takes [`ldap::TIMEOUT`] together, and what is written down afterwards a second more. `likely` says whether the proof is most
-    /// likely right; `ask` gets the time at which it has to be done.
+    /// Verifies a secret with the account's external directory, unless that could lock the account
+    /// there.
+    ///
+    /// Queueing, reserving a slot and verification together take at most [`ldap::TIMEOUT`], and
+    /// recording the result takes up to one more second. `likely_correct` reports whether the
+    /// secret is probably correct. `verify` receives the deadline.
     pub(crate) async fn guard<T, A: Future<Output = Result<T, Unproven>>>(
         &self,
         account: &Account,
@@ -113,7 +120,8 @@ impl Upstream {
             };
             match place {
                 Ok(place) => place,
-                // Most likely right: the guesses of others do not keep its owner out.
+                // A secret that is probably correct is sent anyway, so that an attacker's guesses
+                // do not lock out the owner.
                 Err(_) if likely.await => None,
                 Err(reason) => return Err(Unproven::NotAsked(reason)),
             }
@@ -128,7 +136,7 @@ impl Upstream {
             },
             Err(Unproven::Unheard(_)) if place.is_some() => {}
             Err(Unproven::Unheard(_)) => self.count(account.id, rand::random(), limit).await,
-            // It was not the password, or nobody knows.
+            // The failure was not known to be caused by the password, so the slot is released.
             Err(_) => {
                 if let Some(slot) = place {
                     self.give_back(account.id, &[slot]).await;
@@ -138,10 +146,10 @@ impl Upstream {
         result
     }
 
-    /// Tries of an account at its directory go one after another.
+    /// Returns the semaphore that serialises an account's attempts against its directory.
     pub(crate) fn turn(&self, account: AccountId) -> &Semaphore {
         let at = self.random.hash_one(account) as usize % QUEUES;
-        // there are so many of them
+        // The index is always in range, so the fallback is never used.
         self.turns.get(at).unwrap_or(&self.spare)
     }
 
@@ -153,7 +161,8 @@ impl Upstream {
         short
     }
 
-    /// The directory found a proof right that cannot be recognized the next time, because each is made anew.
+    /// Grants one extra attempt after the directory has accepted a secret that cannot be recognised
+    /// again, such as an NTLM response, which differs every time.
     pub(crate) fn give_credit(&self, account: AccountId, address: IpAddr) {
         let now = self.ground.now();
         let mut credits = self.credits.lock();
@@ -166,7 +175,9 @@ impl Upstream {
         credits.insert((account, network(address)), now.after(CREDIT));
     }
 
-    /// Whether a proof from there is most likely right. Asked once for each right one: a wrong one from the same address spends it.
+    /// Consumes the credit for this account and address, and returns whether it was valid. Each
+    /// successful login grants one credit, and a wrong attempt from the same address also consumes
+    /// it.
     pub(crate) fn take_credit(&self, account: AccountId, address: IpAddr) -> bool {
         let credit = self.credits.lock().remove(&(account, network(address)));
         credit.is_some_and(|until| until > self.ground.now())
@@ -183,7 +194,7 @@ impl Upstream {
             .after(Duration::from_secs(self.ground.people.integer(key::UPSTREAM_SECONDS)))
     }
 
-    /// Hashes of the wrong passwords of this window.
+    /// Returns the hashes of the failed attempts in the current window.
     fn taken(&self, account: AccountId) -> Vec<Hash> {
         let now = self.ground.now();
         let slots = 0..self.ground.people.integer(key::UPSTREAM_FAILURES).max(1);
@@ -197,7 +208,8 @@ impl Upstream {
         taken
     }
 
-    /// Takes a place for a password that is, or may be, wrong. `None`: it cannot be replicated now.
+    /// Reserves a slot for a password that is or may be wrong. Returns `None` if the reservation
+    /// cannot be replicated now.
     async fn take(
         &self,
         account: AccountId,
@@ -222,14 +234,15 @@ impl Upstream {
         Err(paused())
     }
 
-    /// A try that may count at the directory.
+    /// Records an attempt that the directory may have counted as a failure.
     async fn count(&self, account: AccountId, hash: Hash, limit: u64) {
         if self.take(account, hash, limit).await.ok().flatten().is_none() {
             self.note_here(account, hash);
         }
     }
 
-    /// The place that was taken is for a wrong password, which is known by that from now on.
+    /// Stores the hash of a rejected password in its reserved slot, so that the password is
+    /// recognised from now on.
     async fn say_wrong(&self, account: AccountId, slot: u64, hash: Hash) {
         let change = put(slot_key(account, slot), Some(hash.to_vec()), self.window(), false);
         let written = self.ground.people.change(actor(), change);
@@ -256,7 +269,8 @@ impl Upstream {
         let _ = tokio::time::timeout(PATIENCE, change).await;
     }
 
-    /// The account is proven, or unlocked: the directory counts from nought, too.
+    /// Releases all slots after a successful login or an unlock, which also resets the directory's
+    /// own counter.
     pub(crate) async fn give_back_all(&self, account: AccountId) {
         self.failures.lock().remove(&account);
         let present =
@@ -297,12 +311,12 @@ mod tests {
         let known = Err(Unproven::NotAsked(Reason::WrongPassword));
         assert_eq!(asked(first, &anna, b"old", wrong()).await, wrong());
         assert_eq!(asked(second, &anna, b"old", Ok(())).await, known);
-        // a telephone and a computer at once, at two nodes
+        // Two devices log in concurrently on two nodes.
         let both = first.guard(&anna, b"right", async { false }, |_| async {
             asked(second, &anna, b"right", Ok(())).await
         });
         assert_eq!(both.await, Ok(()));
-        // the second one is noted in the place that was taken for it
+        // The second failure is recorded in the slot that was reserved for it.
         for proof in [b"one", b"two"] {
             assert_eq!(asked(first, &anna, proof, wrong()).await, wrong());
             assert_eq!(asked(second, &anna, proof, Ok(())).await, known);

@@ -1,8 +1,9 @@
-//! Causes of failed sign-ons: what to say, and what to do. Written here only.
+//! The causes of failed logins, each with a description and a remedy. These texts are defined only
+//! here.
 
 use crate::{DirectoryRefusal, NtlmRefusal, Reason};
 
-/// Why, as far as an administrator can do something about it.
+/// The cause of a failed login, in enough detail for an administrator to act on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     WrongPassword,
@@ -64,7 +65,7 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    /// All of them, for the guide.
+    /// All causes, for the guide.
     #[cfg(test)]
     pub(crate) const ALL: &[Self] = &[
         Self::WrongPassword,
@@ -125,7 +126,8 @@ impl Cause {
         Self::Other,
     ];
 
-    /// What the guide lists it under, such as `wrong-password`: stays the same when the words change.
+    /// Returns the code under which the guide lists the cause, such as `wrong-password`. The code
+    /// is derived from the variant name and does not change with the description.
     pub(crate) fn code(self) -> String {
         let mut code = String::new();
         for letter in format!("{self:?}").chars() {
@@ -137,7 +139,7 @@ impl Cause {
         code
     }
 
-    /// A sentence that says it, and a sentence that says what to do.
+    /// Returns the description of the cause and its remedy.
     pub(crate) const fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::WrongPassword => (
@@ -361,7 +363,7 @@ impl Cause {
         }
     }
 
-    /// What the reason alone tells.
+    /// Returns the cause that the error alone indicates.
     pub(crate) fn of(reason: &Reason) -> Self {
         match reason {
             Reason::WrongPassword => Self::WrongPassword,

@@ -1,11 +1,11 @@
-//! What is said for which ticket against which keytab.
+//! Tests of the explanations for combinations of ticket and keytab.
 
 use kerberos_asn1::{ApOptions, ApReq, Asn1Object, EncryptedData, PrincipalName, Ticket};
 
 use super::*;
 use crate::prove::kerberos::token::{TicketHead, Token};
 
-/// An AP-REQ with such a ticket, encrypted with nothing.
+/// Builds an AP-REQ for the given service principal, with dummy ciphertext.
 pub(crate) fn ap_req(principal: &str, kvno: u32, etype: i32) -> Vec<u8> {
     let (name, realm) = principal.rsplit_once('@').unwrap();
     let mut parts = name.split('/').map(str::to_owned);
@@ -117,12 +117,12 @@ fn both_readers_of_the_ticket_agree() {
 fn a_ticket_that_is_not_sound_to_its_end_is_kept_from_the_other_reader() {
     let mut bytes = ap_req("imap/mail.example.test@R", 2, 18);
     assert_eq!(ticket::walked(&[bytes.as_slice(), b"\xff"].concat()), Some(bytes.as_slice()));
-    // a tag number that never ends, in the authenticator: it made that reader panic
+    // An unterminated tag number in the authenticator makes `kerberos_asn1` panic.
     let cipher = bytes.len() - 66;
     bytes[cipher..].fill(0xff);
     assert!(TicketHead::parse(&bytes).is_some());
     assert_eq!(ticket::walked(&bytes), None);
-    // more bits that do not count than an octet has: that too
+    // So does a BIT STRING with more than seven unused bits.
     let mut bytes = ap_req("imap/mail.example.test@R", 2, 18);
     let flags = bytes.windows(3).position(|found| found == b"\x03\x05\0").unwrap();
     bytes[flags + 2] = 8;

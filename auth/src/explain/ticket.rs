@@ -1,7 +1,8 @@
-//! The outside of a ticket, by `kerberos_asn1`.
+//! Parses the cleartext fields of a ticket with `kerberos_asn1`.
 //!
-//! That crate is no longer maintained and was not made for hostile input, so it gets only what our own reader has walked
-//! through before: bounded in size, of the expected structure, sound to the last element. A panic of it ends here.
+//! That crate is unmaintained and was not designed for hostile input. It therefore receives only
+//! input that the local DER reader has validated: bounded in size, of the expected structure and
+//! well formed throughout. Its panics are caught here.
 
 use std::panic::catch_unwind;
 
@@ -12,12 +13,13 @@ use crate::{
     prove::{kerberos::token::TicketHead, keytab::Entry},
 };
 
-/// Largest AP-REQ that is explained, in bytes; tickets of users in very many groups have 48 KiB.
+/// The maximum size of an AP-REQ that is explained, in bytes. The ticket of a user in very many
+/// groups can reach 48 KiB.
 const MAX_AP_REQ: usize = 64 * 1024;
-/// Deepest nesting in one; a component of the service's name has 9 elements around it.
+/// The maximum nesting depth of an AP-REQ. A component of the service name is nested in 9 elements.
 const MAX_DEPTH: usize = 12;
 
-/// What stands in clear on a ticket.
+/// The cleartext fields of a ticket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Seen {
     pub(super) realm: String,
@@ -34,13 +36,13 @@ impl Seen {
             && entry.name.iter().zip(&self.service).all(same)
     }
 
-    /// DES, triple DES, RC4.
+    /// Returns whether the ticket is encrypted with DES, triple DES or RC4.
     pub(super) fn is_weak(&self) -> bool {
         matches!(self.etype, 1..=16 | 23 | 24)
     }
 }
 
-/// The AP-REQ, if it may be given to `kerberos_asn1`.
+/// Returns the AP-REQ if it is safe to pass to `kerberos_asn1`.
 pub(super) fn walked(ap_req: &[u8]) -> Option<&[u8]> {
     if ap_req.len() > MAX_AP_REQ {
         return None;

@@ -1,4 +1,5 @@
-//! What the last check-up found wrong, kept for all nodes: it stands on the start page before users complain.
+//! Stores the result of the last health check for all nodes, so that the admin console shows
+//! problems before users notice them.
 
 use std::time::Duration;
 
@@ -10,36 +11,37 @@ use super::{Finding, Membership, Verdict};
 
 const SPACE: &str = "check-up";
 const KEY: &[u8] = b"last";
-/// Pause between two,
+/// The interval between health checks.
 const EVERY: Duration = Duration::from_hours(1);
-/// and while something is wrong.
+/// The interval between health checks while there are problems.
 const AGAIN: Duration = Duration::from_mins(15);
-/// After this time without another nobody knows.
+/// The time after which a result expires.
 const KEPT: Duration = Duration::from_hours(3);
-/// Most that are kept.
+/// The maximum number of stored problems.
 const MAX_KEPT: usize = 20;
-/// Longest text of one in bytes; all together fit into what expires.
+/// The maximum length of each text, in bytes, so that the whole result fits into one ephemeral
+/// value.
 const MAX_TEXT: usize = 700;
-/// Checks whose findings stand on the start page without this.
+/// Checks whose findings the admin console's start page already shows by other means.
 const SHOWN_ANYHOW: &[&str] = &["reading", "keytab"];
 
-/// Something that the check-up found wrong.
+/// A problem found by the health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
-    /// Whether sign-ons fail now.
+    /// Whether logins are currently failing.
     pub grave: bool,
-    /// What it is.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// The suggested remedy.
     pub remedy: String,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 struct Last {
-    /// Milliseconds since 1970.
+    /// The time of the check, in milliseconds since the Unix epoch.
     at: u64,
     troubles: Vec<Trouble>,
-    /// How many findings there were, more than `troubles` has.
+    /// The number of failed checks, including those omitted from `problems`.
     #[serde(default)]
     failed: usize,
     #[serde(default)]
@@ -60,12 +62,13 @@ impl Last {
 }
 
 impl Membership {
-    /// What the last check-up found wrong, at whichever node; nothing if it was long ago.
+    /// Returns the problems found by the last health check on any node. The list is empty if the
+    /// result has expired.
     pub fn troubles(&self) -> Vec<Trouble> {
         self.last().map(|last| last.troubles).unwrap_or_default()
     }
 
-    /// Whether it is time for another.
+    /// Returns whether another health check is due.
     pub fn is_check_up_due(&self) -> bool {
         let is_due = || self.last().is_none_or(|last| last.is_over(self.now()));
         !self.directory.sources().is_empty() && is_due()
@@ -76,7 +79,8 @@ impl Membership {
         serde_json::from_slice(&value).ok()
     }
 
-    /// Counts what the last check-up found, at whichever node: who made it before must not go on telling what it knew then.
+    /// Sets the metrics from the last health check on any node, so that a node that ran an earlier
+    /// check does not keep exporting stale values.
     pub fn count(&self) {
         let last = self.last().unwrap_or_default();
         for (name, count) in [("failed", last.failed), ("warning", last.warnings)] {
@@ -84,7 +88,7 @@ impl Membership {
         }
     }
 
-    /// Keeps what was found.
+    /// Stores the findings for all nodes.
     pub(super) async fn remember(&self, findings: &[Finding]) {
         let last = Last::of(findings, self.now());
         let change = Change::PutEphemeral {

@@ -1,4 +1,5 @@
-//! The check-up: finds what would make sign-ons fail before users complain. Each finding has its cause and its remedy.
+//! The doctor: health checks that detect problems before they make logins fail. Each finding has a
+//! cause and a remedy.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{SourceKind, SourceSpec, key};
@@ -11,40 +12,40 @@ use serde::Serialize;
 use super::{Member, Membership, services, trust};
 use crate::{Service, prove::keytab::Entry};
 
-/// Difference of clocks that is worth a warning, in seconds.
+/// The clock skew above which a warning is reported, in seconds.
 const NOTABLE_SKEW: i64 = 60;
-/// Days that a machine's password may be older than it should be.
+/// The number of days by which a machine password may exceed its maximum age.
 const PASSWORD_GRACE: i64 = 7;
 
-/// How a check came out.
+/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Good.
+    /// The check passed.
     Ok,
-    /// Works, but not as it should or not for long.
+    /// Logins work, but the configuration is wrong or will stop working.
     Warning,
-    /// Sign-ons fail.
+    /// Logins fail.
     Failed,
 }
 
-/// One check.
+/// The finding of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// What was looked at: `controllers`, `clock`, `certificate`, `account`, `key version`, `names`, `encryption`, `password`,
-    /// `sign-on`, `reading`, `keytab`, `keys`, `ntlm`.
+    /// The name of the check: `controllers`, `clock`, `certificate`, `account`, `key version`,
+    /// `names`, `encryption`, `password`, `sign-on`, `reading`, `keytab`, `keys` or `ntlm`.
     pub check: &'static str,
-    /// Of which directory; empty for the node itself.
+    /// The directory that was checked. It is empty for checks of the node itself.
     pub directory: String,
-    /// How it came out.
+    /// The result of the check.
     pub verdict: Verdict,
-    /// What was found.
+    /// A description of the finding.
     pub detail: String,
-    /// What to do; empty where all is well.
+    /// The suggested remedy. It is empty if the check passed.
     pub remedy: String,
 }
 
-/// Findings about one directory.
+/// The findings for one directory.
 pub(super) struct Findings {
     directory: String,
     pub(super) all: Vec<Finding>,
@@ -72,7 +73,8 @@ impl Findings {
 }
 
 impl Membership {
-    /// Looks at everything that sign-on rests on, and keeps what is wrong for the start page.
+    /// Checks everything that authentication depends on, and stores the problems for the admin
+    /// console.
     pub async fn doctor(&self) -> Vec<Finding> {
         let findings = self.look_at_everything().await;
         self.remember(&findings).await;
@@ -105,7 +107,8 @@ impl Membership {
         all
     }
 
-    /// NTLM of mapped users needs a secure channel to a controller; nothing is said while NTLM is off.
+    /// Checks the Netlogon secure channel, which NTLM needs for mapped users. Returns `None` if
+    /// NTLM is disabled.
     async fn ntlm_finding(&self) -> Option<Finding> {
         if self.directory.text(key::NTLM_NETWORKS).trim().is_empty() {
             return None;
@@ -152,7 +155,8 @@ impl Membership {
         }
     }
 
-    /// Whether a keytab that somebody made has keys for everything that clients ask tickets for.
+    /// Checks that an externally created keytab has keys for every service for which clients
+    /// request tickets.
     async fn keys(&self, spec: &SourceSpec, findings: &mut Findings) {
         let Some(acceptor) = self.auth.inner.keytabs.acceptor() else { return };
         let options = SourceOptions::of(&self.directory, spec.id).unwrap_or_default();
@@ -160,7 +164,7 @@ impl Membership {
         let here: Vec<&Entry> =
             acceptor.keytab.entries.iter().filter(|entry| entry.realm == realm).collect();
         if here.is_empty() && spec.kind == SourceKind::Ldap {
-            // it need not have a realm
+            // A generic LDAP directory need not have a Kerberos realm.
             return;
         }
         let missing = without_keys(&self.hosts(&[]), &here);
@@ -200,7 +204,8 @@ impl Membership {
         }
     }
 
-    /// Controllers, clock and certificate. False: there is nobody to ask more.
+    /// Checks the domain controllers, the clock and the certificate. Returns `false` if no
+    /// controller is usable for further checks.
     async fn reach(&self, spec: &SourceSpec, findings: &mut Findings) -> bool {
         let only = self.widen_trust(spec).await;
         let changed = self.source(spec.id);
@@ -268,8 +273,8 @@ impl Membership {
     }
 }
 
-/// Principals that clients ask tickets for and that none of these entries is for. Where the keytab has another host name than those of the
-/// nodes, clients use that one.
+/// Returns the service principals that clients request and that are missing from `entries`. If the
+/// keytab has a host name other than those of the nodes, clients are assumed to use that name.
 fn without_keys(nodes: &[String], entries: &[&Entry]) -> Vec<String> {
     let services =
         [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
@@ -405,7 +410,7 @@ mod tests {
                 of("n1.test", &all),
                 &["imap/n2.test", "smtp/n2.test", "pop/n2.test", "ldap/n2.test", "HTTP/n2.test"],
             ),
-            // one name for all nodes
+            // All nodes share one host name.
             (of("mail.test", &all), &[]),
             (of("mail.test", &some), &["pop/mail.test"]),
         ] {

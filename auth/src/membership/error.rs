@@ -1,49 +1,51 @@
-//! Why something with a machine account did not work.
+//! Errors of machine account operations.
 
 use posthouse_sources::join::JoinError;
 
-/// Why it did not work. The text names the cause; [`MembershipError::remedy`] says what to do.
+/// An error of a machine account operation. The message gives the cause, and
+/// [`MembershipError::remedy`] suggests a remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
-    /// The directory or the way to it.
+    /// The external directory returned an error or could not be reached.
     #[error(transparent)]
     Directory(#[from] JoinError),
-    /// The account was made, but a ticket for it was not to be had or did not fit. An account that was new has been removed again.
+    /// The account was set up, but a ticket for it could not be obtained or was rejected. A newly
+    /// created account has been deleted again.
     #[error("the test sign-on failed: {0}")]
     NotProven(String),
-    /// The replicated directory refused, or has no majority.
+    /// The replicated directory rejected the write or has no quorum.
     #[error("it could not be written here: {0}")]
     NotWritten(String),
     /// There is no such machine account.
     #[error("this cluster has no machine account in {0}")]
     NotJoined(String),
-    /// The machine's password cannot be unsealed on this node.
+    /// The machine password cannot be decrypted on this node.
     #[error("the stored password of the machine account cannot be decrypted on this node")]
     NoPassword,
-    /// No mail domain to map into.
+    /// The mail domain into which accounts are to be mapped does not exist.
     #[error("there is no such mail domain")]
     NoDomain,
-    /// Somebody else works on a machine account at the moment.
+    /// Another machine account operation is in progress.
     #[error("another change of a machine account is under way")]
     Busy,
-    /// An account that was there before was not taken over to the end.
+    /// The takeover of an existing account did not complete.
     #[error("{error}; the account {account} was there before, and may have a new password now")]
     HalfTaken {
-        /// sAMAccountName.
+        /// The account's `sAMAccountName`.
         account: String,
-        /// What went wrong.
+        /// The underlying error.
         error: Box<MembershipError>,
     },
-    /// A keytab that cannot be taken into use.
+    /// The keytab cannot be used.
     #[error("{0}")]
     BadKeytab(String),
-    /// Too many host names.
+    /// The account would have too many host names.
     #[error("a machine account can have at most {0} host names")]
     TooManyHosts(usize),
 }
 
 impl MembershipError {
-    /// What the administrator can do.
+    /// Returns the remedy to suggest to the administrator.
     pub fn remedy(&self) -> String {
         match self {
             Self::Directory(error) => error.remedy(),
@@ -65,7 +67,7 @@ impl MembershipError {
         }
     }
 
-    /// Cause and remedy as one text.
+    /// Returns the cause and the remedy as one message.
     pub fn explain(&self) -> String {
         format!("{self}. {}", self.remedy())
     }

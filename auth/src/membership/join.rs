@@ -1,5 +1,5 @@
-//! One form: domain name and an administrator's password. Either the cluster is a member afterwards, proven by a ticket, or the
-//! directory is as it was.
+//! Joins a domain, given its name and an administrator's password. Either the cluster ends up as a
+//! member, confirmed by a test login, or the external directory is left unchanged.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,53 +16,55 @@ use crate::prove::{
     keytab::Keytab,
 };
 
-/// How often the proof is tried: other controllers may not know the account yet.
+/// The maximum number of test logins. Other domain controllers may not have replicated the account
+/// yet.
 const TRIES: u32 = 6;
-/// Pause between two tries.
+/// The delay between test logins.
 const PAUSE: Duration = Duration::from_secs(3);
-/// Longest try.
+/// The timeout of one test login.
 const TRY: Duration = Duration::from_secs(10);
 
-/// What is asked for.
+/// The parameters of a domain join.
 #[derive(Clone)]
 pub struct JoinRequest {
-    /// Where.
+    /// The domain to join.
     pub target: Target,
-    /// By whom; may be anybody who can make computers in the container.
+    /// The account that performs the join. It needs the right to create computer objects in the
+    /// container.
     pub administrator: Administrator,
-    /// Mail domain that accounts are mapped into; the primary one if missing.
+    /// The mail domain into which accounts are mapped. The default is the primary domain.
     pub mail_domain: Option<DomainId>,
-    /// NetBIOS name of the machine account.
+    /// The NetBIOS name of the machine account.
     pub computer: String,
-    /// Container; empty: the directory's usual one.
+    /// The container for the account. If it is empty, the directory's default container is used.
     pub ou: String,
-    /// Host names besides those of the nodes.
+    /// Host names in addition to those of the nodes.
     pub names: Vec<String>,
-    /// Whether an account of that name may be taken over.
+    /// Whether an existing account with this name may be taken over.
     pub replace: bool,
 }
 
-/// What came of it.
+/// The result of a domain join.
 #[derive(Clone, Debug)]
 pub struct JoinReport {
-    /// The source that reads the directory with the machine account from now on.
+    /// The source that now syncs the directory using the machine account.
     pub source: SourceId,
-    /// What is remembered of the account.
+    /// The stored account data.
     pub machine: Machine,
     /// Whether the account is new.
     pub created: bool,
-    /// Principal that signed on for a proof.
+    /// The principal that was used for the test login.
     pub proven: String,
-    /// Entries of the keytab.
+    /// The entries of the keytab.
     pub keytab: Vec<String>,
-    /// What the domain trusts: people of these domains come with sources of their own.
+    /// The domains that the joined domain trusts. Their users need separate sources.
     pub trusts: Vec<String>,
-    /// What the administrator should know.
+    /// Warnings for the administrator.
     pub warnings: Vec<String>,
 }
 
 impl Membership {
-    /// What will be asked of the directory.
+    /// Returns the machine account to request from the directory.
     pub(super) fn wanted(&self, request: &JoinRequest) -> Result<Wanted, MembershipError> {
         let hosts = self.hosts(&request.names);
         if hosts.len() > MAX_HOSTS {
@@ -77,7 +79,7 @@ impl Membership {
         })
     }
 
-    /// Joins.
+    /// Joins the domain.
     ///
     /// # Errors
     /// See [`MembershipError`].
@@ -140,7 +142,7 @@ impl Membership {
         }
     }
 
-    /// The account, if this cluster has it already.
+    /// Returns the machine account if the cluster already has it.
     fn known(&self, domain: &str, account: &str) -> Option<Member> {
         self.members().into_iter().find(|Member { machine, .. }| {
             machine.domain.eq_ignore_ascii_case(domain)
@@ -148,8 +150,10 @@ impl Membership {
         })
     }
 
-    /// Stores the password that an account of ours is about to get as pending: should it break off, [`Membership::tend`] finds out
-    /// which one the directory has. Returns the one to set: one that was pending already may be in force.
+    /// Stores the new password of an existing machine account as pending. If the join is
+    /// interrupted, [`Membership::maintain`] determines which password the directory has. Returns
+    /// the password to set, which is the already pending one if there is one, because that may be
+    /// in effect.
     async fn announce(
         &self,
         actor: &Actor,
@@ -162,7 +166,7 @@ impl Membership {
         }
         machine.pending = Some(self.key(machine.current.kvno.saturating_add(1), &password));
         machine.previous.retain(|key| self.open(key).is_some());
-        // Without the current one there is no keytab to announce the new one in.
+        // Without the current password, no keytab can be built for the pending one.
         if self.open(&machine.current).is_some() {
             self.keep(actor.clone(), source, &machine, Vec::new()).await?;
         }
@@ -194,7 +198,8 @@ impl Membership {
             joined: now.0,
         };
         let keytab = self.keytab_of(&machine).await?;
-        // By the one that made the account: others may not know it yet, and DNS need not name any.
+        // The test login uses the controller that created the account. Others may not have
+        // replicated it yet, and DNS need not list any controller.
         self.joining(Some((machine.realm(), vec![join::host_of(&made.controller)]))).await;
         let proven = self.prove(&machine, password, &keytab).await;
         self.joining(None).await;
@@ -221,14 +226,15 @@ impl Membership {
         Ok(JoinReport { source, machine, created: made.created, proven, keytab, trusts, warnings })
     }
 
-    /// Tells the Kerberos library who gives tickets in a realm that is no source yet.
+    /// Configures the Kerberos library with the KDCs of a realm that has no source yet.
     async fn joining(&self, realm: Option<Realm>) {
         let inner = self.auth.inner.clone();
         let tell = move || inner.realms.joining(&*inner.people, realm);
         let _ = tokio::task::spawn_blocking(tell).await;
     }
 
-    /// Keys of the account before it was taken over, for tickets that clients have.
+    /// Returns the keys that the account had before the takeover, which are needed for tickets that
+    /// clients still hold.
     fn former(&self, made: &Made, account: &str) -> Vec<MachineKey> {
         let Some(Member { machine, .. }) = self.known(&made.domain, account) else {
             return Vec::new();
@@ -252,7 +258,7 @@ impl Membership {
         found.map(|domain| domain.id).ok_or(MembershipError::NoDomain)
     }
 
-    /// The source of that directory, or a new one.
+    /// Returns the existing source for this directory, updated from the request, or a new one.
     fn spec_of(&self, request: &JoinRequest, machine: &Machine, domain: DomainId) -> SourceSpec {
         let sources = self.directory.sources();
         let present = sources.iter().find(|spec| {
@@ -287,7 +293,8 @@ impl Membership {
         spec
     }
 
-    /// Gets a ticket for one of our own services as the machine account, and accepts it with the new keytab.
+    /// Obtains a ticket for one of the cluster's services as the machine account, and verifies it
+    /// with the new keytab. Failed attempts are retried.
     pub(super) async fn prove(
         &self,
         machine: &Machine,
@@ -317,7 +324,8 @@ impl Membership {
         self.prove_as(&machine.principal(), password, keytab).await
     }
 
-    /// Gets a ticket as this principal for the first service of the keytab in its realm, and accepts it with the keytab.
+    /// Obtains a ticket as `principal` for the keytab's first service in the same realm, and
+    /// verifies it with the keytab.
     pub(super) async fn prove_as(
         &self,
         principal: &str,
@@ -341,7 +349,7 @@ impl Membership {
     }
 }
 
-/// Names that the directory did not let us set, with the command.
+/// Returns a warning that lists the SPNs that could not be set, with the commands that set them.
 pub(super) fn missing(machine: &Machine) -> String {
     let names =
         machine.missing.iter().map(|name| format!("setspn -S {name} {}", machine.computer()));
@@ -351,7 +359,7 @@ pub(super) fn missing(machine: &Machine) -> String {
     )
 }
 
-/// The same domain at one controller.
+/// Returns the target restricted to one domain controller.
 fn at(target: &Target, controller: &str) -> Target {
     Target { controllers: vec![controller.to_owned()], ..target.clone() }
 }

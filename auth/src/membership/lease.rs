@@ -1,5 +1,5 @@
-//! One at a time in the whole cluster: what is known of a machine account is read, made anew and written, and so is the keytab that all
-//! of them share.
+//! A cluster-wide lease that serialises machine account operations. Each operation reads, modifies
+//! and writes an account document and the keytab that all accounts share.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -7,20 +7,21 @@ use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusal, Directory};
 
 use super::{Membership, MembershipError};
 
-/// Space of the lease, and its only key.
+/// The ephemeral space of the lease, which has a single key.
 const SPACE: &str = "machine";
 const KEY: &[u8] = b"lease";
-/// After this time another may begin, whatever became of the first; longer than a join with all its tries.
+/// The time after which the lease expires. It exceeds the duration of a join with all its retries.
 const LIFETIME: Duration = Duration::from_secs(300);
-/// How long somebody waits for it.
+/// How long a caller waits for the lease.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Pause between two tries.
+/// The delay between attempts to acquire the lease.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// This process: what one that has ended held is free at once.
+/// A random id of this process. A lease held by an earlier process on the same host can be taken
+/// over immediately.
 static PROCESS: LazyLock<String> = LazyLock::new(|| format!("{:032x}", rand::random::<u128>()));
 
-/// Held until it is dropped.
+/// The machine account lease, which is released on drop.
 #[must_use]
 pub(super) struct Lease {
     directory: Directory,
@@ -28,7 +29,8 @@ pub(super) struct Lease {
 }
 
 impl Membership {
-    /// Waits until nobody else works on machine accounts. What was read before must be read again.
+    /// Acquires the lease, waiting while another operation holds it. Any state that was read
+    /// earlier must be read again.
     pub(super) async fn lease(&self) -> Result<Lease, MembershipError> {
         let host = &self.auth.inner.options.host;
         let holder = format!("{host} {} ", *PROCESS);
@@ -65,7 +67,7 @@ impl Drop for Lease {
         let (directory, value) = (self.directory.clone(), std::mem::take(&mut self.value));
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
-            // one that has expired may be another's by now
+            // An expired lease may have been acquired by another holder.
             if directory.ephemeral(SPACE, KEY).is_some_and(|held| *held != value) {
                 return;
             }

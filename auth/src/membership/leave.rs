@@ -6,12 +6,15 @@ use posthouse_sources::join::{self, Administrator, KeytabWriter, Target};
 use super::{KEYTAB, Membership, MembershipError, whole};
 
 impl Membership {
-    /// Removes the machine account (by an administrator; without one it stays and is named in the report), the keys, and the source.
-    /// Mapped accounts are disabled and stay with their mail; with `keep_source` the source stays, switched off, and its accounts as
-    /// they are. Returns what the administrator should know.
+    /// Removes the machine account, its keys and the source, and returns notes for the
+    /// administrator.
+    ///
+    /// Without `administrator`, the account remains in the external directory and a note says so.
+    /// Mapped accounts are disabled and keep their mail. With `keep_source`, the source is disabled
+    /// instead of removed, and its accounts are unchanged.
     ///
     /// # Errors
-    /// See [`MembershipError`]; after one nothing was changed here.
+    /// See [`MembershipError`]. After an error, the cluster's state is unchanged.
     pub async fn leave(
         &self,
         actor: Actor,

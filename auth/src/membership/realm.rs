@@ -1,5 +1,5 @@
-//! Keys in a realm that has no machine accounts, such as that of an Open Directory: made by its administrator, used like a keytab that
-//! was uploaded.
+//! Service keys in a realm without machine accounts, such as Open Directory. The realm's
+//! administrator creates them, and they are used like an uploaded keytab.
 
 use posthouse_directory::{Actor, SourceId, SourceKind};
 use posthouse_sources::{
@@ -11,12 +11,16 @@ use super::{KEYTAB, Membership, MembershipError, services, whole};
 use crate::prove::keytab::{Entry, Keytab};
 
 impl Membership {
-    /// Has an administrator of the realm make keys for the services of all hosts that have none here, and takes them into use. With `replace`
-    /// all get new ones, also those that somebody else has keys of; tickets with former keys are refused then. Other keys stay. Returns the
-    /// entries of what is in use. In an Active Directory `by` is the account that has the service principal names, and its keys are made.
+    /// Creates and activates the missing service keys for all hosts, using a realm administrator's
+    /// credentials. Returns the keytab entries then in use.
+    ///
+    /// With `replace`, every service principal gets new keys, even if another system holds its
+    /// keys, and tickets for the old keys are rejected. Unrelated keys are kept. In Active
+    /// Directory, `administrator` is the account that owns the SPNs, and the keys of that account
+    /// are derived.
     ///
     /// # Errors
-    /// See [`MembershipError`]; keys that were made before it are in use.
+    /// See [`MembershipError`]. Keys that were created before the error are in use.
     pub async fn make_keys(
         &self,
         actor: Actor,

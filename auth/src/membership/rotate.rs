@@ -1,10 +1,13 @@
-//! A new password for the machine account, without a refused sign-on.
+//! Rotates the machine account's password without failing any login.
 //!
-//! 1. The new password is stored as pending, and its keys stand in the keytab of all nodes, under the version that they will have.
-//! 2. The directory is told.
-//! 3. The pending one is the current one; the former stays in the keytab for the overlap, since clients keep tickets.
+//! 1. The new password is stored as pending, and its keys are added to the keytab of all nodes
+//!    under their future key version.
+//! 2. The password is changed in the external directory.
+//! 3. The pending password becomes current. The previous keys stay in the keytab for the overlap
+//!    period, because clients cache tickets.
 //!
-//! A crash between 1 and 3 leaves both passwords stored: [`Membership::resume`] finds out which one the directory has.
+//! A crash between steps 1 and 3 leaves both passwords stored. [`Membership::finish_rotation`] then
+//! determines which one the directory has.
 
 use std::time::Duration;
 
@@ -15,27 +18,28 @@ use posthouse_sources::join::{
 
 use super::{Member, Membership, MembershipError, whole};
 
-/// Until the other nodes have taken the new keytab into use.
+/// The time allowed for the other nodes to load the new keytab.
 const SPREAD: Duration = Duration::from_secs(1);
 
-/// What came of a change of the password.
+/// The result of a password rotation.
 #[derive(Clone, Debug)]
 pub struct RotateReport {
-    /// Version of the keys until now.
+    /// The previous key version.
     pub before: u32,
-    /// Version of the keys from now on.
+    /// The new key version.
     pub after: u32,
-    /// Until when tickets with the former keys are taken, in milliseconds since 1970.
+    /// The time until which tickets for the previous keys are accepted, in milliseconds since the
+    /// Unix epoch.
     pub overlap_until: u64,
 }
 
 impl Membership {
-    /// Changes the password of a source's machine account. With `forget`, tickets with former keys are refused from then on: whoever
-    /// stole one could make them for anybody.
+    /// Changes the password of a source's machine account. With `forget`, tickets for previous keys
+    /// are rejected immediately, because a stolen key allows forging a ticket for any user.
     ///
     /// # Errors
-    /// See [`MembershipError`]. After one the former password is still good, or the change is finished by
-    /// [`Membership::tend`] later.
+    /// See [`MembershipError`]. After an error, either the previous password is still valid or
+    /// [`Membership::maintain`] completes the rotation later.
     pub async fn rotate(
         &self,
         actor: Actor,
@@ -52,7 +56,7 @@ impl Membership {
         .await
     }
 
-    /// As [`Membership::rotate`], by who has the lease.
+    /// Implements [`Membership::rotate`]. The caller must hold the lease.
     pub(super) async fn rotate_alone(
         &self,
         actor: Actor,
@@ -74,7 +78,8 @@ impl Membership {
         self.resume(actor, Member { source, machine }).await
     }
 
-    /// Finishes a change that was begun: tells the directory if it does not know yet.
+    /// Completes a pending rotation, changing the password in the directory if that has not
+    /// happened yet.
     pub(super) async fn resume(
         &self,
         actor: Actor,
@@ -109,7 +114,7 @@ impl Membership {
         Ok(report)
     }
 
-    /// Until when keys that go out of use now are taken.
+    /// Returns the time until which keys that are retired now remain accepted.
     pub(super) fn overlap(&self) -> u64 {
         let hours = self.directory.integer(key::MACHINE_OVERLAP_HOURS);
         self.now().after(Duration::from_secs(hours.saturating_mul(3_600))).0

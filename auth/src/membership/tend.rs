@@ -1,4 +1,4 @@
-//! What a machine account needs from time to time; done by the node that leads the directory.
+//! Periodic maintenance of machine accounts, which runs on the leader of the directory group.
 
 use std::time::Duration;
 
@@ -7,26 +7,25 @@ use posthouse_sources::join::{self, Administrator, Target, Wanted};
 
 use super::{Member, Membership, MembershipError, service_list, services, whole};
 
-/// Pause after the first failure; it doubles with each further one,
+/// The base delay after a failure. It is doubled for each consecutive failure.
 const PAUSE: Duration = Duration::from_secs(15);
-/// up to this one.
+/// The maximum delay after failures.
 const LONGEST: Duration = Duration::from_secs(3_600);
 
-/// Milliseconds of a day.
 const DAY: u64 = 86_400_000;
 
-/// How long an account is left alone after failures.
+/// The backoff state of an account whose maintenance has failed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Pause {
     failures: u32,
-    /// In milliseconds since 1970.
+    /// The end of the backoff, in milliseconds since the Unix epoch.
     until: u64,
 }
 
 impl Membership {
-    /// Finishes changes that a crash left half done, takes former keys out of use, changes passwords that are old or that a removed node
-    /// knows, and follows the host names of the cluster. After a failure the account is left alone for a while: a refused password that is tried
-    /// again and again would lock it.
+    /// Completes interrupted rotations, removes expired keys, rotates passwords that are too old or
+    /// known to a removed node, and updates the SPNs for the cluster's host names. A failure starts
+    /// a backoff, because retrying a rejected password would lock the account.
     pub async fn tend(&self) {
         for member in self.members() {
             let (source, account) = (member.source, member.machine.account.clone());
@@ -51,7 +50,6 @@ impl Membership {
         }
     }
 
-    /// Whether there is something to do.
     fn needs(&self, Member { machine, .. }: &Member) -> bool {
         let now = self.now().0;
         machine.pending.is_some()
@@ -61,8 +59,8 @@ impl Membership {
             || machine.services != service_list()
     }
 
-    /// Whether it is time for another password. Each node has the keytab and what opens it: with the key of a service anybody can be made
-    /// a ticket for.
+    /// Returns whether the password is too old or a node was removed since it was set. Every node
+    /// can decrypt the keytab, and a service key allows forging a ticket for any user.
     fn is_old(&self, machine: &join::Machine) -> bool {
         if machine.current.removed_nodes < self.directory.removed_nodes().len() {
             return true;
@@ -95,7 +93,8 @@ impl Membership {
         self.keep(actor(), source, &machine, Vec::new()).await
     }
 
-    /// Gives the account the names of new hosts as far as it may itself; what is missing is remembered and told.
+    /// Updates the SPNs for new hosts with the machine account's own rights. SPNs that cannot be
+    /// set are recorded and logged.
     async fn follow_hosts(
         &self,
         source: SourceId,
@@ -121,7 +120,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Gives the account all names with an administrator's rights.
+    /// Sets all SPNs of the account with an administrator's rights.
     ///
     /// # Errors
     /// See [`MembershipError`].

@@ -1,5 +1,5 @@
-//! For how long the certificates of controllers are trusted: a source that knows only one controller's own certificate gets the authorities behind it,
-//! and whatever ends is told in time.
+//! Trust in domain controller certificates. A source that pins one controller's certificate is
+//! switched to the issuing CAs, and upcoming expiry is reported in advance.
 
 use std::sync::Arc;
 
@@ -10,16 +10,19 @@ use posthouse_sources::join::{self, Lasting, Look, Target};
 use super::{Membership, MembershipError, Verdict, doctor::Findings};
 
 const DAY: i64 = 86_400;
-/// Before its end a warning is given of what somebody has to renew by hand: Windows renews certificates of controllers six weeks before.
+/// How long before expiry a warning is given for trust that must be renewed manually. Windows
+/// renews controller certificates six weeks before they expire.
 const BY_HAND: i64 = 60 * DAY;
-/// Before its end a warning is given of a certificate that should have been renewed by itself.
+/// How long before expiry a warning is given for a certificate that should have been renewed
+/// automatically.
 const BY_ITSELF: i64 = 30 * DAY;
 
-/// What to do where only one controller's own certificate is trusted.
+/// The remedy for a source that pins one controller's certificate.
 const GIVE_AUTHORITY: &str = "Give the certificate (PEM) of the authority that signs those of the controllers: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.";
 
 impl Membership {
-    /// The authorities behind the certificate that an administrator agreed to; without one the target's own. With a warning if there is none.
+    /// Returns the CAs that issued the certificate that the administrator accepted. If none is
+    /// found, returns the target's configured certificate, with a warning if that is a pinned one.
     pub(super) async fn authorities(
         &self,
         target: &Target,
@@ -46,7 +49,8 @@ impl Membership {
         }
     }
 
-    /// What a domain trusts, as the account for reading of its source sees it; nothing for a domain without one.
+    /// Returns the trust relationships of a domain, as seen by its source's bind account. The list
+    /// is empty if the domain has no source.
     pub async fn trusts(&self, domain: &str) -> Vec<String> {
         let is_it = |spec: &&Arc<SourceSpec>| {
             spec.kind == SourceKind::ActiveDirectory
@@ -58,8 +62,8 @@ impl Membership {
         join::trusts(&Target::of(spec), &spec.bind_name, &password).await.unwrap_or_default()
     }
 
-    /// Lets a source that trusts only a controller's own certificate trust the authorities behind it, while that certificate is still good. Returns
-    /// why that cannot be; nothing where all is well.
+    /// Replaces a pinned controller certificate with its issuing CAs while the pinned certificate
+    /// is still valid. Returns the cause and remedy if that fails, and otherwise `None`.
     pub(super) async fn widen_trust(&self, spec: &SourceSpec) -> Option<(String, &'static str)> {
         if !join::is_pinned(&spec.ca) {
             return None;
@@ -82,7 +86,7 @@ impl Membership {
 
     async fn trust_instead(&self, spec: &SourceSpec, ca: String) -> Result<(), MembershipError> {
         let _lease = self.lease().await?;
-        // somebody may have changed it since
+        // The source may have been changed in the meantime.
         let Some(now) = self.source(spec.id).filter(|now| now.ca == spec.ca) else { return Ok(()) };
         let text = format!(
             "the source {} trusts the authorities of {} instead of one controller's own certificate",
@@ -94,7 +98,8 @@ impl Membership {
     }
 }
 
-/// What the check-up says of certificates. `only`: why no authority is known, where only this certificate is trusted, and what to do.
+/// Adds the health check's certificate finding. If the certificate is pinned, `pinned` holds the
+/// reason why no CA is known, and the remedy.
 pub(super) fn certificate(
     look: &Look,
     ca: &str,

@@ -1,15 +1,17 @@
-//! Keys of a user's account that an administrator of an Active Directory has made for this cluster, where it may not join.
+//! Keys of an Active Directory user account that serves as the service account when the cluster may
+//! not join the domain.
 
 use posthouse_directory::{Actor, SourceSpec};
 use posthouse_sources::join::{self, Administrator, JoinError, KeytabWriter, Target};
 
 use super::{KEYTAB, Membership, MembershipError, Verdict, doctor::Findings};
 
-/// What to do about keys that do not fit.
+/// The remedy for keys that do not match the account.
 const MAKE_THEM: &str = "The account has another password, or the keys were made with another salt (ktpass without -rawsalt). Have them made here: posthouse directory keys SOURCE --user ACCOUNT, with the account that has the service principal names.";
 
 impl Membership {
-    /// Makes the keys of an account from its password, proves them by a ticket, and takes them into use. Returns the entries of what is in use.
+    /// Derives an account's keys from its password, confirms them with a test login and activates
+    /// them. Returns the keytab entries then in use.
     pub(super) async fn keys_of_user(
         &self,
         actor: Actor,
@@ -45,11 +47,12 @@ impl Membership {
         Err(MembershipError::NotProven(problem))
     }
 
-    /// Tries a keytab that somebody made: the account for reading gets a ticket for one of the services. `good` is what is said if it is accepted.
+    /// Tests an externally created keytab by obtaining a service ticket as the source's bind
+    /// account. `success_detail` is reported if the ticket is accepted.
     pub(super) async fn try_keys(&self, spec: &SourceSpec, good: String, findings: &mut Findings) {
         let Some(password) = self.reading_password(spec) else { return findings.ok("keys", good) };
         let reader = Administrator { user: spec.bind_name.clone(), password };
-        // that the account cannot sign on is told with the reading
+        // The sync check already reports a bind account that cannot log in.
         let Ok(account) = join::user_account(&Target::of(spec), &reader).await else {
             return findings.ok("keys", good);
         };

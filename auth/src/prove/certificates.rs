@@ -1,8 +1,9 @@
-//! Signing on with a client certificate (EXTERNAL, RFC 4422 appendix A).
+//! Authentication with a client certificate (EXTERNAL, RFC 4422 appendix A).
 //!
-//! The handshake proves only that the client has the key of the certificate that it shows; any certificate will do there, so
-//! that a client with a wrong one can still sign on otherwise and the log can say what is wrong with it. At the sign-on a
-//! certificate is believed if it is registered for a user, or if an authority of ours made it and it names a user.
+//! The handshake proves only that the client holds the certificate's private key. It accepts any
+//! certificate, so that a client with an invalid one can still use another mechanism and the log
+//! can explain the problem. At login, a certificate is accepted if it is registered for a user, or
+//! if it was issued by a trusted CA and names a user.
 
 mod judge;
 mod registry;
@@ -23,26 +24,26 @@ pub use trusted::TrustedAuthority;
 use crate::{CredentialId, Origin, Reason, ServerTls, ground::Ground, tls::ClientAuth};
 use judge::Authorities;
 
-/// What a node knows of client certificates.
+/// A node's state for client certificate authentication.
 pub(crate) struct Certificates {
     ground: Arc<Ground>,
     authorities: RwLock<Configured>,
     registry: Registry,
-    /// TLS of our listeners.
+    /// The TLS configurations of the listeners.
     listeners: Mutex<Vec<ServerTls>>,
 }
 
-/// The authorities of the setting.
+/// The trusted CAs from the setting.
 #[derive(Default)]
 struct Configured {
-    /// What they were made from.
+    /// The PEM text from which the verifier was built.
     pem: String,
-    /// `None`: there are none, or they cannot be used.
+    /// The verifier, or `None` if no CA is configured or the CAs are unusable.
     made: Option<Arc<Authorities>>,
 }
 
 impl Configured {
-    /// Takes another text into use; false if it is the same.
+    /// Rebuilds the verifier from a new PEM text. Returns `false` if the text is unchanged.
     fn follow(&mut self, pem: &str) -> bool {
         let pem = pem.trim();
         if self.pem == pem {
@@ -66,12 +67,12 @@ impl Certificates {
         Self { ground, authorities, registry, listeners: Mutex::default() }
     }
 
-    /// Credentials changed.
+    /// Invalidates the fingerprint cache after a credential change.
     pub(crate) fn forget(&self) {
         self.registry.forget();
     }
 
-    /// Takes the settings into use.
+    /// Applies the current settings to the verifier and the listeners.
     pub(crate) fn follow(&self) {
         let asked = self.ground.people.flag(key::CLIENT_CERTIFICATES);
         let pem =
@@ -87,12 +88,13 @@ impl Certificates {
         }
     }
 
-    /// Whether a certificate may sign on over a connection.
+    /// Returns whether certificate authentication is possible on this connection.
     pub(crate) fn may_sign_on(&self, origin: &Origin) -> bool {
         origin.certificate.is_some() && self.ground.people.flag(key::CLIENT_CERTIFICATES)
     }
 
-    /// Who the client's certificate says it is.
+    /// Returns the account that the client's certificate identifies, and the credential id if the
+    /// certificate is registered.
     pub(crate) fn whose(
         &self,
         origin: &Origin,
@@ -124,10 +126,10 @@ impl Certificates {
         judge::named(&*self.ground.people, own)
     }
 
-    /// Whose certificate this is, if it is registered.
+    /// Returns the account and credential id if the certificate is registered.
     fn registered(&self, fingerprint: &Fingerprint) -> Option<(Arc<Account>, CredentialId)> {
         let (account, id) = self.registry.find(&*self.ground.people, fingerprint)?;
-        // as of now, whatever was remembered
+        // The cache may be stale, so the current document is checked.
         let kept: RegisteredCertificate = self.ground.credential(account, id)?;
         if !kept.is(fingerprint) {
             return None;
@@ -136,7 +138,7 @@ impl Certificates {
     }
 }
 
-/// A certificate that did not sign on, and whose it would have been.
+/// A failed certificate login, with the account if it is known.
 pub(crate) struct Failed {
     pub(crate) reason: Reason,
     pub(crate) account: Option<Arc<Account>>,
@@ -149,7 +151,8 @@ impl Failed {
 }
 
 impl Certificates {
-    /// Lets listeners that use `tls` ask their clients for certificates while settings want it.
+    /// Makes the listeners that use `tls` request client certificates whenever the settings enable
+    /// them.
     pub(crate) fn follow_with(&self, tls: ServerTls) {
         self.listeners.lock().push(tls);
         self.follow();

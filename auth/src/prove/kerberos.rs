@@ -1,4 +1,5 @@
-//! Kerberos by the MIT library through `libgssapi`. Everything in here blocks: call it on a blocking thread.
+//! Kerberos support through the MIT library and `libgssapi`. All calls block and must run on a
+//! blocking thread.
 
 mod acceptor;
 mod error;

@@ -1,4 +1,5 @@
-//! The keytab: uploaded once, encrypted and replicated by the directory, taken into use by every node.
+//! The keytab, which is uploaded once, stored encrypted in the replicated directory and loaded by
+//! every node.
 
 mod file;
 pub(crate) mod parse;

@@ -1,5 +1,5 @@
-//! NTLM (MS-NLMP), version 2 only: messages, computations, and the server's side of an exchange. Who a user is and whether
-//! he may is decided elsewhere.
+//! NTLMv2 (MS-NLMP): messages, cryptography and the server side of an exchange. Account mapping and
+//! authorization happen elsewhere.
 
 mod av;
 pub(crate) mod crypto;

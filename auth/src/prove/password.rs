@@ -1,4 +1,5 @@
-//! Passwords: whose it is decides how it is verified.
+//! Password verification. The method depends on whether the account is local or mapped from an
+//! external directory.
 
 mod answer;
 mod breaker;

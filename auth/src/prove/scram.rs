@@ -1,4 +1,4 @@
-//! What SCRAM-SHA-256 compares (RFC 5802, RFC 7677): messages, and the keys that are kept of local passwords.
+//! SCRAM-SHA-256 (RFC 5802, RFC 7677): messages, and the keys stored for local passwords.
 
 pub(crate) mod keys;
 pub(crate) mod message;

@@ -1,4 +1,5 @@
-//! Second factor of web sign-on: codes that change with time (RFC 6238: SHA-1, six digits, 30 seconds), and recovery codes.
+//! The second factor for web logins: TOTP (RFC 6238 with SHA-1, six digits and 30 seconds) and
+//! recovery codes.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -19,22 +20,23 @@ use crate::{
     ground::Ground,
 };
 
-/// RFC 4226 §4 R6 wants 128 bits at least and 160 at best.
+/// The secret length in bytes. RFC 4226 §4 R6 requires 128 bits and recommends 160.
 const SECRET_LEN: usize = 20;
 const STEP: u64 = 30;
 const DIGITS: usize = 6;
-/// Steps before and after the present one that are taken (RFC 6238 §5.2): clocks of telephones are not exact.
+/// The number of steps accepted before and after the current one, to allow for clock drift
+/// (RFC 6238 §5.2).
 const WINDOW: u64 = 1;
 const RECOVERY_CODES: usize = 10;
 const RECOVERY_LEN: usize = 10;
 const RECOVERY: &str = "totp recovery code";
-/// Space of codes that were used.
+/// The ephemeral space of used TOTP codes.
 const USED: &str = "totp-used";
-/// Space of recovery codes that were used, as long as the second factor is there.
+/// The ephemeral space of used recovery codes. Its entries last as long as the second factor.
 const RECOVERY_USED: &str = "totp-recovery-used";
-/// Longer than any telephone lives.
+/// The lifetime of a used recovery code's marker, which is effectively unlimited.
 const FOR_GOOD: Duration = Duration::from_secs(100 * 366 * 24 * 3_600);
-/// How long a sign-on waits until its code is used on all nodes.
+/// How long a login waits for its code to be marked as used on all nodes.
 const PATIENCE: Duration = Duration::from_secs(2);
 const ALPHABET32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const RECOVERY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
@@ -42,37 +44,38 @@ const RECOVERY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// The stored form of a TOTP secret and its recovery codes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Document {
-    /// Sealed, in base64.
+    /// The encrypted secret, in base64.
     secret: String,
-    /// It counts once a code has proven that the telephone has it.
+    /// Whether a valid code has confirmed the enrolment. The second factor takes effect only then.
     confirmed: bool,
-    /// Hashes of the recovery codes. Those that were used stay, and have a mark elsewhere: nobody writes this document besides who
-    /// turns the second factor on or off, so that two changes at the same time cannot undo each other.
+    /// The hashes of the recovery codes. Used codes stay here and are marked separately. Only
+    /// enabling or disabling the second factor writes this document, so concurrent uses cannot
+    /// overwrite each other.
     recovery: Vec<String>,
 }
 
-/// Codes that were used on this node.
+/// The TOTP codes that were used on this node.
 #[derive(Default)]
 pub(crate) struct UsedCodes(Mutex<HashSet<Vec<u8>>>);
 
-/// What is shown once, when a second factor is set up.
+/// The secret that is shown once during enrolment.
 pub struct NewTotp {
-    /// For typing, in base32.
+    /// The secret in base32, for manual entry.
     pub secret: Zeroizing<String>,
-    /// For scanning: `otpauth://…`.
+    /// The `otpauth://` URI, for a QR code.
     pub uri: Zeroizing<String>,
 }
 
-/// Whether an account has a second factor.
+/// The second factor status of an account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TotpState {
-    /// It is asked for.
+    /// Whether logins require the second factor.
     pub on: bool,
-    /// Recovery codes that are left.
+    /// The number of unused recovery codes.
     pub recovery_codes: usize,
 }
 
-/// HOTP (RFC 4226 §5.3) of a step.
+/// Computes the HOTP value (RFC 4226 §5.3) for a time step.
 fn code(secret: &[u8], step: u64) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret);
     let tag = hmac::sign(&key, &step.to_be_bytes());
@@ -83,12 +86,12 @@ fn code(secret: &[u8], step: u64) -> String {
     format!("{number:0DIGITS$}")
 }
 
-/// The step whose code this is.
+/// Returns the time step within the window for which `typed` is the valid code.
 fn step_of(secret: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     let present = now.0 / 1_000 / STEP;
     let mut found = None;
     for step in present.saturating_sub(WINDOW)..=present + WINDOW {
-        // of hashes, so that the time tells nothing about the code
+        // Hashes are compared so that timing reveals nothing about the code.
         if digest(&SHA256, code(secret, step).as_bytes()).as_ref()
             == digest(&SHA256, typed.as_bytes()).as_ref()
         {
@@ -135,7 +138,8 @@ impl Ground {
         self.credential(account, fixed::TOTP)
     }
 
-    /// Whether the account has a second factor. One that cannot be read counts: nobody gets in by damaging it.
+    /// Returns the second factor status. An unparsable document counts as enabled, so that
+    /// corrupting it does not bypass the second factor.
     pub(crate) fn totp_state(&self, account: AccountId) -> TotpState {
         let key = document_key(account, fixed::TOTP);
         if self.people.document(Space::Credential, &key).is_none() {
@@ -151,7 +155,7 @@ impl Ground {
         }
     }
 
-    /// Begins to set one up: nothing is asked for before [`Ground::totp_confirm`].
+    /// Starts enrolment. No code is required at login until [`AuthContext::totp_confirm`] succeeds.
     pub(crate) async fn totp_begin(
         &self,
         actor: Actor,
@@ -173,8 +177,9 @@ impl Ground {
         Ok(NewTotp { secret: text, uri })
     }
 
-    /// A code proves that the telephone has the secret: from now on it is asked for, and sessions that were begun without it end.
-    /// Recovery codes, shown once; `None` if the code is wrong.
+    /// Completes enrolment if the code is valid, and ends the sessions that were started without
+    /// the second factor. Returns the recovery codes, which are shown only once, or `None` if the
+    /// code is wrong.
     pub(crate) async fn totp_confirm(
         &self,
         actor: Actor,
@@ -194,7 +199,7 @@ impl Ground {
         let put = put(account, fixed::TOTP, Some(&document)).ok_or_else(|| invalid("not JSON"))?;
         let signed_out = self.next_epoch(account).ok_or_else(|| invalid("not JSON"))?;
         let line = self.totp_line(account, "turned the second factor on");
-        // the code is used, here as at a sign-on
+        // The code is consumed, as it is at login.
         let changes = vec![self.code_used(account, step), put, signed_out, line];
         match self.people.change(actor, Change::All(changes)).await {
             Ok(()) => Ok(Some(codes)),
@@ -203,7 +208,7 @@ impl Ground {
         }
     }
 
-    /// Turns it off. Whether there was one.
+    /// Disables the second factor and returns whether there was one.
     pub(crate) async fn totp_off(
         &self,
         actor: Actor,
@@ -233,7 +238,8 @@ impl Ground {
         Change::Audit(format!("{what} of {}", self.name_of(account)))
     }
 
-    /// Whether a code is right and was not used before, on any node. A recovery code is used up.
+    /// Verifies and consumes a TOTP or recovery code. A code that was already used on any node is
+    /// rejected.
     pub(crate) async fn totp_verify(
         &self,
         used: &UsedCodes,
@@ -254,7 +260,8 @@ impl Ground {
         self.vault.unseal(&context(account), &STANDARD.decode(&document.secret).ok()?)
     }
 
-    /// RFC 6238 §5.2: a code works once. Where there is no majority it is remembered on this node only.
+    /// Marks a code as used and returns whether it was unused (RFC 6238 §5.2). Without a quorum, it
+    /// is marked on this node only.
     async fn totp_use(&self, used: &UsedCodes, account: AccountId, step: u64) -> bool {
         let key = code_key(account, step);
         if !used.0.lock().insert(key.clone()) {
@@ -278,7 +285,8 @@ impl Ground {
         }
     }
 
-    /// The change that uses a code up, on all nodes; refused if it was used.
+    /// Returns the change that marks a code as used on all nodes. The change is rejected if the
+    /// code was already used.
     fn code_used(&self, account: AccountId, step: u64) -> Change {
         Change::PutEphemeral {
             space: USED.to_owned(),
@@ -297,7 +305,8 @@ impl Ground {
         self.people.ephemeral(RECOVERY_USED, &recovery_key(account, hash)).is_some()
     }
 
-    /// Needs a majority: a code that could be used again is worth nothing.
+    /// Consumes a recovery code. This requires a quorum, because a recovery code must never be
+    /// reusable.
     async fn use_recovery_code(
         &self,
         account: AccountId,
@@ -310,7 +319,7 @@ impl Ground {
         }
         let left = self.totp_state(account).recovery_codes.saturating_sub(1);
         let line = format!("used a recovery code ({left} are left)");
-        // two at the same time: whoever comes second finds the mark
+        // Of two concurrent uses, the second finds the marker and fails.
         let once = Change::PutEphemeral {
             space: RECOVERY_USED.to_owned(),
             key: recovery_key(account, &hash),
@@ -324,7 +333,7 @@ impl Ground {
     }
 }
 
-/// A secret of one account is of no use in a document of another.
+/// Returns the encryption context, which binds the secret to one account.
 fn context(account: AccountId) -> String {
     format!("totp secret {}", account.0)
 }
@@ -350,7 +359,7 @@ fn invalid(text: &str) -> ChangeError {
 
 #[cfg(test)]
 impl Ground {
-    /// The code of now, or of so many steps later.
+    /// Returns the code for the current time step plus `step_offset`.
     pub(crate) fn code_now(&self, account: AccountId, off: i64) -> Option<String> {
         let secret = self.totp_secret(account, &self.totp(account)?)?;
         let step = (self.now().0 / 1_000 / STEP).checked_add_signed(off)?;
@@ -362,7 +371,7 @@ impl Ground {
 mod tests {
     use super::*;
 
-    /// Appendix B, SHA-1, the last six of eight digits.
+    /// Uses the SHA-1 vectors of appendix B, truncated to the last six of their eight digits.
     #[test]
     fn codes_are_those_of_rfc6238() {
         for (seconds, expected) in [

@@ -1,4 +1,5 @@
-//! SPNEGO tokens (RFC 4178 §4.2), as far as NTLM within them needs it. Kerberos tokens go to the Kerberos library as they are.
+//! The subset of SPNEGO (RFC 4178 §4.2) that is needed to carry NTLM. Kerberos tokens are passed
+//! unchanged to the Kerberos library.
 
 use crate::der::{
     ENUMERATED, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE, application, context, element,
@@ -8,13 +9,13 @@ use crate::der::{
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
 /// 1.3.6.1.4.1.311.2.2.10.
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
-/// 1.2.840.113554.1.2.2, and as old Windows writes it.
+/// 1.2.840.113554.1.2.2, and the variant that old Windows versions send.
 const KERBEROS: [&[u8]; 2] =
     [b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02", b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02"];
-/// Most mechanisms in one offer.
+/// The maximum number of offered mechanisms.
 const MAX_MECHS: usize = 32;
 
-/// A mechanism that is told apart.
+/// A mechanism that a client can offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mech {
     Kerberos,
@@ -22,19 +23,20 @@ pub(crate) enum Mech {
     Other,
 }
 
-/// A NegTokenInit.
+/// A client's initial token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Init<'a> {
-    /// MechTypeList with its tag and length: what mechListMIC signs.
+    /// The encoded MechTypeList, including tag and length, which the mechListMIC covers.
     pub(crate) list: &'a [u8],
-    /// In the client's order.
+    /// The offered mechanisms, in the client's order of preference.
     pub(crate) mechs: Vec<Mech>,
-    /// A first token of the first mechanism.
+    /// The optimistic token for the first mechanism.
     pub(crate) token: Option<&'a [u8]>,
 }
 
 impl<'a> Init<'a> {
-    /// With the frame of RFC 2743 §3.1 or without. `None` for anything else, and for an empty offer.
+    /// Parses a token with or without the framing of RFC 2743 §3.1. Returns `None` for any other
+    /// token and for an empty mechanism list.
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let mut inner = Reader(bytes);
         if let Some(mut framed) = inner.expect(application(0)) {
@@ -63,7 +65,7 @@ impl<'a> Init<'a> {
     }
 }
 
-/// A NegTokenResp of the client.
+/// A client's subsequent token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Answer<'a> {
     pub(crate) token: Option<&'a [u8]>,
@@ -85,16 +87,16 @@ impl<'a> Answer<'a> {
     }
 }
 
-/// negState.
+/// The negState field of a NegTokenResp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NegState {
     Completed = 0,
     Incomplete = 1,
-    /// As incomplete, and the client must sign its list.
+    /// The negotiation is incomplete, and the client must send a mechListMIC.
     RequestMic = 3,
 }
 
-/// Our NegTokenResp; `first` names NTLM as the mechanism that is taken.
+/// Encodes the server's NegTokenResp. If `first` is set, it names NTLM as the selected mechanism.
 pub(crate) fn answer(
     state: NegState,
     first: bool,
@@ -120,7 +122,7 @@ pub(crate) mod tests {
     pub(crate) const NEGOEX: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x1e";
     pub(crate) const OIDS: (&[u8], &[u8]) = (NTLMSSP, KERBEROS[0]);
 
-    /// A client's offer.
+    /// Builds a client's NegTokenInit.
     pub(crate) fn offer(mechs: &[&[u8]], token: Option<&[u8]>) -> Vec<u8> {
         let types: Vec<u8> = mechs.iter().flat_map(|oid| element(OBJECT_IDENTIFIER, oid)).collect();
         let mut fields = element(context(0), &element(SEQUENCE, &types));
@@ -131,7 +133,7 @@ pub(crate) mod tests {
         element(application(0), &[element(OBJECT_IDENTIFIER, SPNEGO), init].concat())
     }
 
-    /// MechTypeList as a client signs it.
+    /// Encodes a MechTypeList as a client signs it.
     pub(crate) fn list(mechs: &[&[u8]]) -> Vec<u8> {
         let types: Vec<u8> = mechs.iter().flat_map(|oid| element(OBJECT_IDENTIFIER, oid)).collect();
         element(SEQUENCE, &types)

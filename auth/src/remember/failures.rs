@@ -1,4 +1,4 @@
-//! The newest failed sign-ons, for `auth explain`.
+//! The most recent failed logins, for `auth explain`.
 
 use std::{collections::VecDeque, net::IpAddr};
 
@@ -8,33 +8,34 @@ use serde::Serialize;
 
 use crate::{Reason, explain, reason::escaped};
 
-/// Most failures that are kept.
+/// The maximum number of failures that are retained.
 const KEPT: usize = 1_000;
 
-/// A failed sign-on as kept for `auth explain`. No secrets: of a ticket only the cleartext outside.
+/// A failed login as recorded for `auth explain`. It contains no secrets, and only the cleartext
+/// fields of a ticket.
 #[derive(Clone, Debug, Serialize)]
 pub struct FailureRecord {
-    /// When.
+    /// The time of the failure.
     pub at: Timestamp,
-    /// Which service (Kerberos name).
+    /// The Kerberos name of the service.
     pub service: String,
-    /// From where.
+    /// The client address.
     pub address: IpAddr,
-    /// Mechanism name.
+    /// The name of the mechanism.
     pub mechanism: String,
-    /// Name or principal that was tried, where known; escaped.
+    /// The escaped login name or principal, if known.
     pub name: String,
-    /// Why it failed.
+    /// The error.
     pub reason: Reason,
-    /// Causes as the guide lists them, such as `wrong-password`.
+    /// The cause codes that the guide lists, such as `wrong-password`.
     pub codes: Vec<String>,
-    /// What was found out: one sentence each.
+    /// The diagnostic findings, one sentence each.
     pub findings: Vec<String>,
-    /// What to do: one sentence each.
+    /// The suggested remedies, one sentence each.
     pub remedies: Vec<String>,
 }
 
-/// Bounded; the oldest is forgotten.
+/// A bounded log of failures that discards the oldest first.
 #[derive(Default)]
 pub(crate) struct Failures(Mutex<VecDeque<FailureRecord>>);
 
@@ -47,7 +48,7 @@ impl Failures {
         records.push_front(record);
     }
 
-    /// What was taken for a wrong password under this name was refused for another reason.
+    /// Replaces the error of this name's wrong-password failures once the actual cause is known.
     pub(crate) fn correct(&self, name: &str, reason: &Reason) {
         let (name, explanation) = (escaped(name), explain::reason(reason));
         let mut records = self.0.lock();
@@ -62,7 +63,8 @@ impl Failures {
         }
     }
 
-    /// Newest first; only of `name` (without case) if given, or of another name that `same` says is the same person's.
+    /// Returns failures, newest first. If `name` is given, returns only those for that name
+    /// (case-insensitively) or for a name that `same` attributes to the same user.
     pub(crate) fn newest(
         &self,
         name: Option<&str>,

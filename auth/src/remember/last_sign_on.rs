@@ -1,4 +1,4 @@
-//! When users signed on last, on whatever node: for administrators who look for accounts that nobody uses.
+//! Records each user's last login on any node, so that administrators can find unused accounts.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -9,23 +9,25 @@ use uuid::Uuid;
 
 use crate::{Service, hourly::Hourly, people::People};
 
-/// Space of the last sign-ons: by account, [`SignedOn`] as bytes.
+/// The ephemeral space that maps each account to its encoded [`LastLogin`].
 const SPACE: &str = "signed-on";
-/// A sign-on is forgotten after two years.
+/// A login is retained for two years.
 const KEPT: Duration = Duration::from_secs(2 * 365 * 24 * 3_600);
-/// Most that wait to be written. Beyond, the next sign-on will do.
+/// The maximum number of queued logins. Further ones are dropped, and a later login is recorded
+/// instead.
 const MAX_WAITING: usize = 4_096;
-/// Most in one change.
+/// The maximum number of logins in one write.
 const BATCH: usize = 256;
-/// Everybody comes to work at the same time: so long those are gathered who are written together.
+/// How long logins are collected into one write. Many users log in at the same time at the start of
+/// the working day.
 const GATHER: Duration = Duration::from_secs(2);
 
-/// The last sign-on of a user.
+/// A user's last login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SignedOn {
-    /// When; up to an hour late.
+    /// The time of the login. The actual last login may be up to an hour later.
     pub at: Timestamp,
-    /// To what; `None` if a newer program wrote it.
+    /// The service, or `None` if a newer release recorded an unknown one.
     pub service: Option<Service>,
 }
 
@@ -43,7 +45,7 @@ impl SignedOn {
 
 type Noted = (AccountId, Timestamp, Service);
 
-/// What this node has seen and written.
+/// Records the logins on this node.
 pub(crate) struct LastSignOns {
     people: Arc<dyn People>,
     seen: Hourly<AccountId>,
@@ -51,14 +53,14 @@ pub(crate) struct LastSignOns {
 }
 
 impl LastSignOns {
-    /// Starts the task that writes; it ends when this is dropped.
+    /// Spawns the writer task. The task ends when this value is dropped.
     pub(crate) fn new(people: Arc<dyn People>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
         tokio::spawn(write(people.clone(), waiting));
         Self { people, seen: Hourly::default(), queue }
     }
 
-    /// Somebody has signed on.
+    /// Records a login, at most once an hour per account.
     pub(crate) fn note(&self, account: AccountId, service: Service, now: Timestamp) {
         let kept = || {
             let value = self.people.ephemeral(SPACE, account.0.as_bytes())?;
@@ -94,12 +96,12 @@ async fn write(people: Arc<dyn People>, mut waiting: mpsc::Receiver<Noted>) {
     }
 }
 
-/// When a user signed on last.
+/// Returns a user's last login.
 pub(crate) fn of(people: &dyn People, account: AccountId) -> Option<SignedOn> {
     SignedOn::read(&people.ephemeral(SPACE, account.0.as_bytes())?)
 }
 
-/// Who has signed on since then.
+/// Returns the accounts that have logged in since the given time.
 pub(crate) fn since(people: &dyn People, since: Timestamp) -> HashSet<AccountId> {
     let recent = |(key, value): (Vec<u8>, Arc<Vec<u8>>)| {
         let last = SignedOn::read(&value)?;

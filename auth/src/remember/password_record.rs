@@ -1,4 +1,5 @@
-//! What is kept about a local password itself: since when there is it, whether it must be changed, and the verifiers of those before.
+//! The metadata of a local password: when it was set, whether it must be changed, and the verifiers
+//! of previous passwords.
 
 use std::time::Duration;
 
@@ -16,32 +17,33 @@ use crate::{
 
 const DAY: u64 = 24 * 3_600;
 
-/// The credential.
+/// The stored metadata of a password.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
-    /// Names the verifier of the password that it is about: with another one, only `former` counts.
+    /// The hash of the verifier that this record describes. If the account's verifier differs, only
+    /// `former` is valid.
     verifier: String,
-    /// When the password was set, in milliseconds.
+    /// The time at which the password was set, in milliseconds since the Unix epoch.
     set: u64,
     must_change: bool,
-    /// Verifiers of the passwords before it, newest first: a JSON list, sealed, in base64.
+    /// The verifiers of previous passwords, newest first, as an encrypted JSON array in base64.
     former: String,
 }
 
-/// How it stands with the password of a local user.
+/// The age and expiry status of a local user's password.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PasswordState {
-    /// It must be changed at the next sign-on: an administrator wants it so.
+    /// Whether an administrator requires a change at the next login.
     pub must_change: bool,
-    /// When it was set, if that is known.
+    /// The time at which the password was set, if known.
     pub set: Option<Timestamp>,
-    /// When it must be changed by the rule of [`PasswordRules::max_age_days`].
+    /// The expiry time according to [`PasswordPolicy::max_age_days`].
     pub expires: Option<Timestamp>,
 }
 
 impl PasswordState {
-    /// Whether it is good for nothing but for changing it.
+    /// Returns whether the password can be used only to change it.
     pub fn is_over(&self, now: Timestamp) -> bool {
         self.must_change || self.expires.is_some_and(|expires| expires <= now)
     }
@@ -71,7 +73,7 @@ impl Ground {
         }
     }
 
-    /// Verifiers of the present password and of those before, as many as may not be used again.
+    /// Returns the verifiers of the current and previous passwords that may not be reused.
     pub(crate) fn former_passwords(&self, account: &Account) -> Vec<PasswordVerifier> {
         let history = PasswordRules::of(&*self.people).history;
         let present = account.user().and_then(|user| user.password.clone());
@@ -88,7 +90,8 @@ impl Ground {
         list.into_iter().map(PasswordVerifier).collect()
     }
 
-    /// The change that keeps the record of a password that is being set; `before` has the one until now, `account` the new one.
+    /// Returns the change that stores the record for a new password. `before` has the old password
+    /// and `account` has the new one.
     pub(crate) fn new_record(
         &self,
         before: &Account,
@@ -96,7 +99,7 @@ impl Ground {
         must_change: bool,
     ) -> Option<Change> {
         let mut former = self.former_passwords(before);
-        // the new one takes the first place
+        // The new password occupies one position in the history.
         let history = PasswordRules::of(&*self.people).history;
         former.truncate(usize::try_from(history.saturating_sub(1)).unwrap_or(usize::MAX));
         let former: Vec<String> = former.into_iter().map(|verifier| verifier.0).collect();
@@ -112,7 +115,8 @@ impl Ground {
         put(account.id, fixed::PASSWORD, Some(&record))
     }
 
-    /// The change that asks for another password at the next sign-on, or no longer. `None` if there is no local password.
+    /// Returns the change that sets or clears the requirement to change the password at the next
+    /// login. Returns `None` if the account has no local password.
     pub(crate) fn must_change(&self, account: &Account, must_change: bool) -> Option<Change> {
         let verifier = verifier_of(account).filter(|_| account.origin == AccountOrigin::Local)?;
         let record = self.record(account).unwrap_or_default();
@@ -121,7 +125,8 @@ impl Ground {
     }
 }
 
-/// A password from before there were records: where its age counts, it counts from now on.
+/// Returns the change that creates a missing record if password expiry is enabled. The password
+/// then ages from now.
 pub(crate) fn complete(ground: &Ground, account: &Account, _: &Password) -> Option<Change> {
     let known = ground.password_state(account).set.is_some();
     let counts = PasswordRules::of(&*ground.people).max_age_days > 0;

@@ -1,8 +1,9 @@
-//! Names and passwords that were proven a moment ago. Programs that speak HTTP send them with each request, every few seconds, and each
-//! proof costs an argon2id or a question to a directory.
+//! A cache of recently verified names and passwords. HTTP clients send them with every request, and
+//! each verification costs an Argon2id hash or a query to an external directory.
 //!
-//! What is kept is what a session of the pages has, and it is judged like one each time: whoever is disabled, has another password, is
-//! locked out or may not come from there is refused at once. The password itself is not kept.
+//! An entry holds the same grant as a web session and is revalidated on every use. A disabled
+//! account, a changed password, a lockout or an access rule therefore takes effect immediately. The
+//! password itself is not stored.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -13,20 +14,22 @@ use ring::hmac;
 
 use crate::grant::Grant;
 
-/// How long a proof counts, however often it is used: a directory is asked at least that often.
+/// The lifetime of an entry, which use does not extend. An external directory is therefore
+/// consulted at least this often.
 const AGE: Duration = Duration::from_secs(60);
-/// Most that are kept.
+/// The maximum number of entries.
 pub(crate) const MAX_KEPT: usize = 10_000;
 
 pub(crate) type Tag = [u8; 32];
 
 pub(crate) struct Proof {
     grant: Grant,
-    /// By the monotonic clock.
+    /// The expiry time on the monotonic clock.
     until: Duration,
 }
 
-/// Proofs of this node. The key is made at the start and is nowhere else.
+/// This node's cache of verified credentials. Its HMAC key is generated at startup and never leaves
+/// memory.
 pub(crate) struct Proofs {
     key: hmac::Key,
     pub(crate) kept: Mutex<HashMap<Tag, Proof>>,
@@ -41,7 +44,8 @@ impl Default for Proofs {
 }
 
 impl Proofs {
-    /// Of name and password; the length keeps the one from running into the other.
+    /// Computes the cache key for a name and password. The length prefix makes their boundary
+    /// unambiguous.
     pub(crate) fn tag(&self, name: &str, password: &str) -> Tag {
         let mut context = hmac::Context::with_key(&self.key);
         context.update(&(name.len() as u64).to_be_bytes());
@@ -72,7 +76,8 @@ impl Proofs {
         self.kept.lock().remove(tag);
     }
 
-    /// The directory has something against this account, or its password was changed there.
+    /// Removes an account's entries after its external directory has rejected it or its password
+    /// has changed there.
     pub(crate) fn forget(&self, account: AccountId) {
         self.kept.lock().retain(|_, proof| proof.grant.account != account);
     }

@@ -1,15 +1,16 @@
-//! A Kerberos authenticator is taken once in the whole cluster.
+//! The cluster-wide replay cache, which ensures that a Kerberos authenticator is accepted only
+//! once.
 //!
-//! The library remembers what this node has taken; what is remembered here is replicated. It is written whether or not the client
-//! binds to its TLS connection: the binding that clients use (tls-server-end-point) only names our certificate, and nodes may
-//! share one.
+//! The library's own cache covers only this node, whereas this cache is replicated. Entries are
+//! written even if the client uses channel binding, because tls-server-end-point identifies only
+//! the server certificate, which nodes may share.
 //!
-//! A node without others has nobody to tell; what it took of late is written when another one joins.
+//! A single node does not write entries. It replicates its recent ones when another node joins.
 //!
-//! A node that knows that it reaches no majority takes tickets all the same, with the library's memory alone, and says so in the
-//! log: a site that is cut off must be able to work. What it took follows when it reaches the others again. While there is a
-//! majority and only no answer in time, a ticket is refused for the moment: whoever makes the directory slow must not thereby
-//! use a ticket twice.
+//! A node that knows it has no quorum still accepts tickets, relying on the library's cache and
+//! logging a warning, because an isolated site must keep working. It replicates the entries when
+//! the quorum returns. If there is a quorum but the write times out, the ticket is rejected
+//! temporarily, so that an attacker cannot replay a ticket by slowing the directory down.
 
 use std::{
     collections::{HashSet, VecDeque},
@@ -26,20 +27,21 @@ use super::together::Together;
 use crate::{Reason, ground::Ground};
 
 const SPACE: &str = "kerberos.replay";
-/// How long an authenticator could be used again: twice the clock skew that Kerberos bears (RFC 4120 §3.2.3), since the client's
-/// clock may be ahead, and the same again for what our own clocks differ by.
+/// How long an authenticator could be replayed: twice the clock skew that Kerberos allows
+/// (RFC 4120 §3.2.3), because the client's clock may be ahead, plus one more for skew between the
+/// nodes.
 const WINDOW: Duration = Duration::from_secs(900);
-/// How long a sign-on waits for a majority.
+/// How long a login waits for its entry to be replicated.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Most that wait to be written, and at once.
+/// The maximum number of entries that await replication.
 const MAX_WAITING: usize = 16_384;
 const BATCH: usize = 256;
-/// How often it is tried again.
+/// The interval between attempts to replicate the backlog.
 const PAUSE: Duration = if cfg!(test) { Duration::from_millis(5) } else { Duration::from_secs(1) };
 
 type Key = [u8; 32];
 
-/// What only this node knows.
+/// The replay cache, with this node's backlog of unreplicated entries.
 pub(crate) struct Replays {
     ground: Arc<Ground>,
     together: Arc<Together>,
@@ -59,9 +61,11 @@ struct Waiting {
     followed: bool,
 }
 
-/// Remembers an authenticator that the library has just taken; refused if somebody in the cluster has taken it before.
+/// Records an authenticator that the library has just accepted, and fails if any node has accepted
+/// it before.
 ///
-/// `authenticator` is the encrypted one. Nothing else of the AP-REQ counts: what stands around it could be altered by whoever has recorded it.
+/// `authenticator` is the ciphertext. The rest of the AP-REQ is ignored, because an attacker who
+/// captured it could modify those parts.
 pub(crate) async fn remember(replays: &Arc<Replays>, authenticator: &[u8]) -> Result<(), Reason> {
     let mut key = [0; 32];
     key.copy_from_slice(digest(&SHA256, authenticator).as_ref());
@@ -105,7 +109,8 @@ fn actor() -> Actor {
     Actor::System("sign-on".to_owned())
 }
 
-/// Keeps it for later. When there are too many, the oldest, which expires first, is given up.
+/// Adds an entry to the backlog. If the backlog is full, the oldest entry, which expires first, is
+/// dropped.
 fn wait(replays: &Arc<Replays>, key: Key, expires: Timestamp) {
     let mut waiting = replays.waiting.lock();
     if waiting.keys.len() >= MAX_WAITING {
@@ -117,8 +122,8 @@ fn wait(replays: &Arc<Replays>, key: Key, expires: Timestamp) {
     }
 }
 
-/// Writes what waits as soon as there are others and a majority, the newest first, which can be used again for longest; ends when
-/// nothing waits any more.
+/// Replicates the backlog as soon as there are other nodes and a quorum. The newest entries go
+/// first, because they remain replayable longest. The task ends when the backlog is empty.
 async fn follow(replays: std::sync::Weak<Replays>) {
     let mut goes_on = false;
     loop {
@@ -171,7 +176,7 @@ mod tests {
         assert_eq!(remember(second, b"one").await, Err(Reason::Replay));
         assert_eq!(remember(second, b"two").await, Ok(()));
         assert_eq!(remember(first, b"two").await, Err(Reason::Replay));
-        // two nodes at once: one of them wins
+        // Of two concurrent uses on different nodes, exactly one succeeds.
         let (third, fourth) = (b"three", b"three");
         let both = tokio::join!(remember(first, third), remember(second, fourth));
         assert!(both.0.is_ok() != both.1.is_ok(), "{both:?}");
@@ -237,7 +242,7 @@ mod tests {
         let refused = remember(&auth.inner.replays, b"one").await.unwrap_err();
         assert_eq!(refused.label(), "directory_down");
         assert!(began.elapsed() < PATIENCE + Duration::from_secs(2));
-        // as soon as the node knows that it is cut off, it works alone
+        // Once the node knows that it has no quorum, it accepts tickets by itself.
         fake.set_down(true);
         assert_eq!(remember(&auth.inner.replays, b"two").await, Ok(()));
     }

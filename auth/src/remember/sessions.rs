@@ -1,8 +1,10 @@
-//! Web sessions: an opaque token, replicated by its hash, so that every node knows it and no backup holds it.
+//! Web sessions. Only the hash of the opaque token is replicated, so every node can validate the
+//! token and no backup contains it.
 //!
-//! A site without a majority cannot write the directory, and its people sign on all the same: their sessions are kept
-//! on the node that made them, as long as others, and are lost with a restart of it. The same applies while the disk is
-//! full, so that an administrator can sign in and see the problem.
+//! A site without a quorum cannot write to the directory, but its users can still log in. Their
+//! sessions are stored on the node that created them, have the usual lifetime and are lost when
+//! that node restarts. The same applies while the disk is full, so that an administrator can sign
+//! in and see the problem.
 
 mod local;
 mod terms;
@@ -22,17 +24,19 @@ use local::{Kept, Key};
 pub use terms::{Computer, Seat, Terms};
 
 const SPACE: &str = "session";
-/// When a session was used last. Apart from the session, so that a late note cannot bring back one that has ended.
+/// The ephemeral space that records each session's last use. It is separate from the session, so
+/// that a late update cannot revive an ended session.
 const USED: &str = "session-used";
-/// A use is written down this often within the idle time, at most; a session holds that much longer.
+/// Activity is recorded at most this many times per idle timeout. A session is allowed one such
+/// interval beyond the timeout to compensate.
 const NOTES: u32 = 10;
 const TOKEN_LEN: usize = 32;
-/// How long a sign-on waits for the directory.
+/// How long a login waits for the directory write.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Ends of sessions that are made up for with one write.
+/// The maximum number of pending revocations that one flush replicates.
 const MAX_MADE_UP: usize = 64;
 
-/// What is kept of a session. Earlier releases kept the grant alone.
+/// The stored form of a session. Older releases store only the grant.
 #[derive(Serialize, Deserialize)]
 struct Session {
     #[serde(flatten)]
@@ -49,11 +53,11 @@ impl Session {
 
 pub(crate) struct Sessions {
     people: Arc<dyn People>,
-    /// Sessions that only this node knows.
+    /// Sessions that exist on this node only.
     own: Mutex<Kept<Arc<Vec<u8>>>>,
-    /// Sessions that ended here and that the directory still has.
+    /// Sessions that were ended on this node but are still in the directory.
     ended: Mutex<Kept<AccountId>>,
-    /// Uses that were noted here, whether the directory took them or not.
+    /// The last uses recorded on this node, whether or not they were replicated.
     used: Mutex<Kept<Timestamp>>,
 }
 
@@ -62,7 +66,8 @@ impl Sessions {
         Self { people, own: Mutex::default(), ended: Mutex::default(), used: Mutex::default() }
     }
 
-    /// Makes a session; the token leaves once a majority has its hash, or this node where there is no majority.
+    /// Creates a session. The token is returned once its hash is replicated, or stored on this node
+    /// if the directory is not writable.
     pub(crate) async fn create(
         &self,
         grant: &Grant,
@@ -91,12 +96,12 @@ impl Sessions {
         Ok(URL_SAFE_NO_PAD.encode(token))
     }
 
-    /// What a session was begun with, if it holds now and for this address.
+    /// Returns the session's grant if the session is valid now and for this address.
     pub(crate) fn holding(&self, token: &str, address: IpAddr, now: Timestamp) -> Option<Grant> {
         self.judged(token, address, now).map(|(session, _)| session.grant)
     }
 
-    /// The session and its idle time.
+    /// Returns a valid session and its idle timeout.
     fn judged(
         &self,
         token: &str,
@@ -104,7 +109,7 @@ impl Sessions {
         now: Timestamp,
     ) -> Option<(Session, Option<Duration>)> {
         let session = self.find(token, now)?;
-        // it goes on when the client is back
+        // The session is not ended, so it works again when the client returns to its network.
         if self.people.flag(key::WEB_SAME_NETWORK)
             && !session.seat.is_some_and(|seat| seat.is_near(address))
         {
@@ -127,7 +132,7 @@ impl Sessions {
         session.begun.max(anywhere).max(self.used.lock().get(&key, now))
     }
 
-    /// Notes a use of a session that holds, unless one was noted a short while ago.
+    /// Records activity in a valid session, unless activity was recorded recently.
     pub(crate) async fn used(&self, token: &str, address: IpAddr, now: Timestamp) {
         let (Some(plain), Some((session, Some(idle)))) =
             (decode(token), self.judged(token, address, now))
@@ -159,7 +164,8 @@ impl Sessions {
         serde_json::from_slice(&value).ok()
     }
 
-    /// Ends a session. It is over on this node in any case; the error says that other nodes do not know yet.
+    /// Ends a session. It always ends on this node, and an error means that the other nodes have
+    /// not been informed yet.
     pub(crate) async fn end(&self, token: &str, now: Timestamp) -> Result<(), ChangeError> {
         let (Some(plain), Some(session)) = (decode(token), self.find(token, now)) else {
             return Ok(());
@@ -180,7 +186,7 @@ impl Sessions {
         ended
     }
 
-    /// The directory can be written: the ends of sessions that it has not heard of follow.
+    /// Replicates pending revocations once the directory is writable again.
     async fn make_up(&self, now: Timestamp) {
         let waiting = self.ended.lock().some(MAX_MADE_UP, now);
         for (key, account) in waiting {
@@ -225,8 +231,8 @@ fn hash(token: &[u8; TOKEN_LEN]) -> Key {
     key
 }
 
-/// Whether a session that could not be replicated may live on this node alone. Not when the disk failed: then nothing
-/// here is sure any more.
+/// Returns whether a session that could not be replicated may be stored on this node only. A
+/// storage failure rules this out, because the node's state is then unreliable.
 fn may_stay_here(error: &ChangeError) -> bool {
     match error {
         ChangeError::NoMajority(_) | ChangeError::Unavailable(_) | ChangeError::DiskFull => true,
@@ -235,7 +241,7 @@ fn may_stay_here(error: &ChangeError) -> bool {
 }
 
 fn decode(token: &str) -> Option<[u8; TOKEN_LEN]> {
-    // The length first: a cookie of a megabyte is not worth decoding.
+    // The length is checked first to avoid decoding an oversized cookie.
     if token.len() != TOKEN_LEN.div_ceil(3) * 4 - 1 {
         return None;
     }
@@ -318,7 +324,7 @@ mod tests {
         assert_eq!(*fake.writes.lock(), 2, "sign-out must revoke a write that may have succeeded");
     }
 
-    /// Two nodes and a session of anna's that begins now.
+    /// Creates two nodes and a session for `anna` that starts now.
     async fn begun(seat: Seat) -> (Arc<Fake>, [Sessions; 2], String, Timestamp) {
         let (fake, anna) = (Fake::new(), user("anna", None));
         fake.put(anna.clone());

@@ -1,5 +1,5 @@
-//! Changes of sign-ons that come at the same time are written as one: each costs a share of a command, and none waits longer than for
-//! the one before.
+//! Batches the concurrent writes of logins into one Raft command. The writes share its cost, and
+//! each waits only for the preceding batch.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,16 +9,16 @@ use tokio::{sync::oneshot, time::timeout};
 
 use crate::people::People;
 
-/// Most in one command.
+/// The maximum number of changes in one command.
 const MOST: usize = 256;
 
 type Outcome = Result<(), ChangeError>;
 
-/// Writes changes that have nothing to do with each other.
+/// Writes independent changes in batches.
 pub(crate) struct Together {
     people: Arc<dyn People>,
     actor: Actor,
-    /// How long a command may take.
+    /// The timeout of one command.
     patience: Duration,
     waiting: Mutex<Waiting>,
 }
@@ -26,7 +26,7 @@ pub(crate) struct Together {
 #[derive(Default)]
 struct Waiting {
     changes: Vec<(Change, oneshot::Sender<Outcome>)>,
-    /// Whether somebody writes them.
+    /// Whether a flush task is running.
     followed: bool,
 }
 
@@ -35,7 +35,7 @@ impl Together {
         Arc::new(Self { people, actor, patience, waiting: Mutex::default() })
     }
 
-    /// Writes one change. It may take effect even if the caller no longer waits.
+    /// Writes one change. The change may take effect even if the caller stops waiting.
     pub(crate) async fn write(self: &Arc<Self>, change: Change) -> Outcome {
         let (sender, outcome) = oneshot::channel();
         let followed = {
@@ -49,12 +49,12 @@ impl Together {
         outcome.await.unwrap_or_else(|_| Err(late()))
     }
 
-    /// Ends when nothing waits any more.
+    /// Writes batches until no change is pending.
     async fn follow(self: Arc<Self>) {
         loop {
             let batch: Vec<_> = {
                 let mut waiting = self.waiting.lock();
-                // who waits no longer has been refused
+                // If the caller has stopped waiting, its login has already been rejected.
                 waiting.changes.retain(|(_, sender)| !sender.is_closed());
                 let count = waiting.changes.len().min(MOST);
                 waiting.followed = count > 0;
@@ -65,7 +65,7 @@ impl Together {
             };
             let (changes, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
             for (sender, outcome) in senders.into_iter().zip(self.all(changes).await) {
-                // nobody may wait for it any more
+                // The caller may have stopped waiting.
                 let _ = sender.send(outcome);
             }
         }
@@ -73,7 +73,8 @@ impl Together {
 
     async fn all(&self, changes: Vec<Change>) -> Vec<Outcome> {
         match self.change(Change::All(changes.clone())).await {
-            // nothing was changed: only some of them are refused
+            // One rejected change fails the whole batch without effect, so each change is retried
+            // separately.
             Err(ChangeError::Refused(_)) if changes.len() > 1 => {
                 let each = changes.into_iter().map(|change| self.change(change));
                 futures_util::future::join_all(each).await

@@ -1,5 +1,6 @@
-//! Passwords of mapped users while their directory is away: an argon2id verifier of the last password that the directory found right,
-//! sealed, replicated, and forgotten by itself when it gets too old.
+//! Caches the passwords of mapped users for use while their directory is unreachable. Each entry is
+//! an Argon2id verifier of the last password that the directory accepted. It is encrypted and
+//! replicated, and expires automatically.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -19,24 +20,25 @@ use crate::{
 };
 
 const SPACE: &str = "cached-password";
-/// How long a sign-on waits until a verifier is removed everywhere.
+/// How long a login waits for a verifier to be removed on all nodes.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// A node remembers this many that it need not make anew.
+/// The maximum number of accounts in each of this node's in-memory maps.
 const MAX_REMEMBERED: usize = 65_536;
 
-/// What this node has seen to lately. The key is made at the start and is nowhere else: the tags prove nothing later.
+/// The verifier cache. It tracks which verifiers this node has stored recently by an HMAC tag. The
+/// HMAC key is generated at startup and never leaves memory, so the tags are useless afterwards.
 pub(crate) struct Cached {
     ground: Arc<Ground>,
     local: Arc<Local>,
     proofs: Arc<Proofs>,
     key: hmac::Key,
     fresh: Mutex<HashMap<AccountId, ([u8; 16], Timestamp)>>,
-    /// Hashes of verifiers that were found wrong and could not be removed everywhere.
+    /// The hashes of invalidated verifiers that could not be removed on all nodes.
     wrong: Mutex<HashMap<AccountId, Vec<u8>>>,
 }
 
 impl Cached {
-    /// `proofs` are forgotten with a verifier.
+    /// Creates the cache. Invalidating a verifier also removes the account from `auth_cache`.
     pub(crate) fn new(ground: Arc<Ground>, local: Arc<Local>, proofs: Arc<Proofs>) -> Self {
         let mut secret = [0; 32];
         rand::rng().fill_bytes(&mut secret);
@@ -45,18 +47,19 @@ impl Cached {
         Self { ground, local, proofs, key, fresh, wrong }
     }
 
-    /// How long a verifier counts for this account, as its source has it, or else the setting for all. None at all: zero.
+    /// Returns the lifetime of this account's verifier, from its source's options or else the
+    /// global setting. Zero disables caching.
     fn age(&self, account: &Account) -> Duration {
         let options = source_of(&self.ground, account);
         let options = options.and_then(|source| options_of(&self.ground, &source).ok());
-        // what an administrator decided is not known, or there is nobody to decide
+        // Caching is disabled if the source is missing or its options are unreadable.
         let Some(options) = options else { return Duration::ZERO };
         let of_all = || self.ground.people.integer(key::CACHED_PASSWORDS_HOURS);
         let hours = options.cached_passwords_hours.unwrap_or_else(of_all);
         Duration::from_secs(hours.saturating_mul(3_600))
     }
 
-    /// The directory has found a password right: a verifier of it is kept, behind the sign-on.
+    /// Stores, in the background, a verifier for a password that the directory has accepted.
     pub(crate) fn keep(self: &Arc<Self>, account: &Arc<Account>, password: &Password) {
         let age = self.age(account);
         if age.is_zero() || !self.ground.people.can_change() {
@@ -97,7 +100,8 @@ impl Cached {
         });
     }
 
-    /// Whether a password fits the verifier that is kept. `None`: there is none, or it does not count any more.
+    /// Returns whether a password matches the cached verifier, or `None` if there is no valid
+    /// verifier.
     pub(crate) async fn fits(&self, account: &Account, password: &Password) -> Option<bool> {
         let age = self.age(account);
         if age.is_zero() {
@@ -109,7 +113,7 @@ impl Cached {
         }
         let kept = self.ground.vault.unseal(&context(account.id), &sealed)?;
         let (made, verifier) = std::str::from_utf8(&kept).ok()?.split_once(' ')?;
-        // it may count for less time than when it was made
+        // The configured lifetime may have been reduced since the verifier was stored.
         if Timestamp(made.parse().ok()?).after(age) <= self.ground.now() {
             return None;
         }
@@ -117,8 +121,9 @@ impl Cached {
         self.local.verify(Some(&verifier), password).await.ok()
     }
 
-    /// The password was changed, the directory finds the kept one wrong, or lets the account in no longer. Counts on this node at
-    /// once, whether or not the others can be told.
+    /// Invalidates the verifier after the password has changed or the directory has rejected the
+    /// password or the account. This takes effect on this node immediately, even if it cannot be
+    /// replicated.
     pub(crate) async fn forget(&self, account: AccountId) {
         self.fresh.lock().remove(&account);
         self.proofs.forget(account);

@@ -1,11 +1,12 @@
-//! Basic (RFC 7617): name and password of a single request.
+//! HTTP Basic authentication (RFC 7617), which sends a name and password with each request.
 
 use crate::{
     Reason,
     prove::password::text::{MAX_NAME, MAX_PASSWORD},
 };
 
-/// RFC 7617 §2: `user-id:password`, in UTF-8. The name has no colon, the password may have some.
+/// Parses `user-id:password` in UTF-8 (RFC 7617 §2). The password may contain colons, but the name
+/// may not.
 pub(crate) fn parse(input: &[u8]) -> Result<(&str, &str), Reason> {
     let malformed = |text: &str| Reason::Malformed(text.to_owned());
     if input.len() > MAX_NAME + MAX_PASSWORD + 1 {

@@ -1,4 +1,5 @@
-//! OAUTHBEARER (RFC 7628): a token of somebody who signs people on for others. Offered once there is somebody who verifies tokens.
+//! OAUTHBEARER (RFC 7628), which authenticates with a token from an identity provider. It is
+//! offered once a token verifier is set.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,42 +13,44 @@ use crate::{
     prove::password::text::MAX_NAME,
 };
 
-/// Separates the pairs (§3.1).
+/// The separator between key/value pairs (§3.1).
 const SEPARATOR: char = '\u{1}';
-/// Longest message; tokens of large companies have some KiB.
+/// The maximum message length. Tokens in large organisations reach several KiB.
 const MAX_MESSAGE: usize = 16 * 1024;
-/// Most pairs; three are defined.
+/// The maximum number of key/value pairs. The RFC defines three.
 const MAX_PAIRS: usize = 16;
-/// Longest wait for who verifies tokens.
+/// The timeout for verifying a token.
 const PATIENCE: Duration =
     if cfg!(test) { Duration::from_millis(50) } else { Duration::from_secs(10) };
 
 /// Verifies access tokens.
 pub trait TokenVerifier: Send + Sync + 'static {
-    /// The name (as for [`Authenticator::password`]) of whom the token is, once it is proven to be genuine, valid now, and meant
-    /// for us.
+    /// Verifies that the token is genuine, currently valid and issued for this server. Returns the
+    /// owner's login name, as accepted by [`Authenticator::verify_password`].
     fn verify(&self, token: &str, origin: &Origin) -> BoxFuture<Result<String, TokenRefusal>>;
 
-    /// What a token must allow, for the client that has none yet.
+    /// Returns the scope that a token needs, for a client that has no token yet.
     fn scope(&self) -> Option<String>;
 
-    /// Where the client learns how to get a token (OpenID Connect Discovery).
+    /// Returns the OpenID Connect Discovery URL, from which the client learns how to obtain a
+    /// token.
     fn configuration(&self) -> Option<String>;
 }
 
-/// Why a token is refused.
+/// The reason why a token was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TokenRefusal {
-    /// Forged, expired, of somebody else; in words for the log.
+    /// The token is forged, expired or meant for another party. The field holds the message for the
+    /// log.
     Invalid(String),
-    /// Genuine, but not for this.
+    /// The token is genuine but lacks the required scope.
     InsufficientScope,
-    /// Nobody could be asked.
+    /// The identity provider could not be reached.
     Unavailable(String),
 }
 
 impl TokenRefusal {
-    /// What the client gets to read, of RFC 6750 §3.1.
+    /// Returns the error code for the client (RFC 6750 §3.1).
     fn status(&self) -> &'static str {
         match self {
             Self::Invalid(_) | Self::Unavailable(_) => "invalid_token",
@@ -70,7 +73,8 @@ struct Message<'a> {
     token: &'a str,
 }
 
-/// The client's first message. `Ok(None)` where it asks what we want (an empty token).
+/// Parses the client's initial response. Returns `Ok(None)` for an empty token, with which a client
+/// asks for the server's requirements.
 fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
     if input.len() > MAX_MESSAGE {
         return Err(malformed("the message is too long"));
@@ -79,7 +83,7 @@ fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
     let (header, rest) =
         text.split_once(SEPARATOR).ok_or_else(|| malformed("the message has no pairs"))?;
     let authzid = match header.strip_suffix(',').and_then(|header| header.split_once(',')) {
-        // §3.1: there is no channel binding
+        // OAUTHBEARER does not support channel binding (§3.1).
         Some(("n" | "y", "")) => "",
         Some(("n" | "y", named)) => {
             named.strip_prefix("a=").ok_or_else(|| malformed("the name is missing"))?
@@ -89,7 +93,7 @@ fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
     if authzid.len() > MAX_NAME || authzid.contains(['\0', '=']) {
         return Err(malformed("the authorization identity is too long or not a name"));
     }
-    // each pair ends with a separator, and so do all of them together
+    // Each pair ends with a separator, and one more separator ends the list.
     let whole = |pairs: &&str| pairs.is_empty() || pairs.ends_with(SEPARATOR);
     let pairs = rest.strip_suffix(SEPARATOR).filter(whole);
     let pairs = pairs.ok_or_else(|| malformed("the message is cut off"))?;
@@ -117,14 +121,14 @@ fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
     Ok(Some(Message { authzid, token }))
 }
 
-/// b64token of RFC 6750 §2.1.
+/// Returns whether `token` is a b64token (RFC 6750 §2.1).
 fn is_token(token: &str) -> bool {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"-._~+/".contains(&b);
     let body = token.trim_end_matches('=');
     !body.is_empty() && body.bytes().all(plain)
 }
 
-/// One exchange.
+/// An OAUTHBEARER exchange.
 pub(super) struct Bearer {
     inner: Arc<Inner>,
     verifier: Arc<dyn TokenVerifier>,
@@ -134,8 +138,8 @@ pub(super) struct Bearer {
 
 enum Phase {
     Begin,
-    /// The client was told why, and answers with a separator (§3.2.3). The refusal is counted and recorded already: who hangs up
-    /// now was refused, too.
+    /// The error challenge has been sent, and the client replies with a separator (§3.2.3). The
+    /// failure is already recorded, so it counts even if the client disconnects.
     Told(Reason),
     Over,
 }
@@ -145,11 +149,11 @@ impl Bearer {
         Self { inner, verifier, origin, phase: Phase::Begin }
     }
 
-    /// Takes the client's next message.
+    /// Processes the client's next message.
     pub(super) async fn step(&mut self, input: &[u8]) -> Step {
         match std::mem::replace(&mut self.phase, Phase::Over) {
             Phase::Begin => self.begin(input).await,
-            // whatever it answers
+            // The content of the client's reply is ignored.
             Phase::Told(reason) => Step::Failed(reason),
             Phase::Over => self.refuse(early(malformed("the exchange is over"))),
         }
@@ -191,7 +195,7 @@ impl Bearer {
         self.inner.acting.act(identity, authzid, &self.origin).await
     }
 
-    /// §3.2.2: the failure goes out as a challenge.
+    /// Records the failure and sends it as a challenge (§3.2.2).
     fn tell(&mut self, status: &str, failure: Failure) -> Step {
         let mut answer = serde_json::Map::from_iter([("status".to_owned(), status.into())]);
         if let Some(scope) = self.verifier.scope() {
@@ -214,7 +218,7 @@ impl Bearer {
 }
 
 impl Authenticator {
-    /// Offers OAUTHBEARER from now on. Only the first call counts.
+    /// Sets the token verifier, which enables OAUTHBEARER. Only the first call has an effect.
     pub fn verify_tokens_by(&self, verifier: Arc<dyn TokenVerifier>) {
         let _ = self.inner.bearer.set(verifier);
     }
@@ -352,7 +356,7 @@ mod tests {
                         (json["scope"].as_str(), json.as_object().unwrap().len()),
                         (Some("mail"), 3)
                     );
-                    // whether or not the client goes on
+                    // The failure is recorded before the client replies.
                     let recorded = auth.failures(None, 100);
                     assert_eq!(recorded[0].reason.label(), label, "{token}");
                     let Step::Failed(reason) = exchange.step(b"\x01").await else { panic!() };

@@ -1,4 +1,4 @@
-//! Passwords of mapped users: who the directory lets in, who it is here, and what each refusal is told as.
+//! Tests of mapped users' passwords: LDAP binds, identity confirmation and error mapping.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl Office {
         Self { fake, auth, directory, source, _folder: folder }
     }
 
-    /// A user as the directory was read.
+    /// Adds a user as the last sync would have imported it.
     fn map(&self, name: &str, key: Vec<u8>, dn: &str, login: &str) {
         let account = mapped(name, self.source, &format!("{name}@AD.EXAMPLE.TEST"));
         let origin = AccountOrigin::Mapped { source: self.source, key, dn: dn.to_owned() };
@@ -55,7 +55,8 @@ fn uuid(text: &str) -> Vec<u8> {
     uuid::Uuid::parse_str(text).unwrap().as_bytes().to_vec()
 }
 
-/// Anna in 389-ds: she may read one of her keys, the account for reading both.
+/// Returns Anna's entry in 389-ds. She can read one of her two keys, and the source's bind account
+/// can read both.
 fn anna() -> Person {
     Person {
         dn: ANNA.to_owned(),
@@ -110,7 +111,7 @@ async fn a_renamed_branch_locks_nobody_out_and_no_password_is_tried_twice() {
     office.directory.binds();
     assert_eq!(office.sign_on("anna", "wrong").await, Err("wrong_password"));
     assert_eq!(office.directory.binds(), [&present, "reader"], "one wrong password is one");
-    // the directory was read since
+    // A sync imports the new DN.
     office.map("anna", uuid(ENTRY_UUID), &present, "anna@ad.example.test");
     assert_eq!(office.sign_on("anna", "right").await.as_deref(), Ok("anna"));
 }
@@ -140,7 +141,7 @@ async fn active_directory_is_asked_for_the_account_and_not_for_who_has_its_name_
     assert_eq!(office.sign_on("schmidt", "of the second").await, Err("wrong_password"));
     assert_eq!(office.sign_on("schmidt2", "of the second").await.as_deref(), Ok("schmidt2"));
 
-    // The first is renamed, and the second gets the name, before the directory is read again.
+    // The first user is renamed and the second takes over the name before the next sync.
     office.directory.with(|state| {
         state.people[0] = schmidt("berg", 1, "berg@AD.EXAMPLE.TEST", "of the first");
         state.people[1] = schmidt("schmidt", 2, "schmidt@AD.EXAMPLE.TEST", "a new one");

@@ -1,4 +1,5 @@
-//! EXTERNAL (RFC 4422 appendix A): the one message is whom to act as; the proof was in the handshake.
+//! EXTERNAL (RFC 4422 appendix A). The TLS handshake supplies the credential, and the only message
+//! is the authorization identity.
 
 use std::sync::Arc;
 
@@ -22,7 +23,8 @@ pub(super) async fn step(inner: &Arc<Inner>, origin: &Origin, input: &[u8]) -> S
 
 async fn sign_on(inner: &Arc<Inner>, origin: &Origin, input: &[u8]) -> Result<Step, Failed> {
     let authzid = parse(input).map_err(|reason| Failed { reason, account: None })?;
-    // Chains are checked with public keys: not on the runtime's own threads.
+    // Chain verification uses public-key operations, so it must not run on the runtime's worker
+    // threads.
     let (work, from) = (inner.clone(), origin.clone());
     let judged = inner.kerberos.run(move || work.certificates.whose(&from)).await;
     let (account, id) = judged.map_err(|_| Failed { reason: Reason::Busy, account: None })??;

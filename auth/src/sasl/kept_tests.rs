@@ -1,4 +1,4 @@
-//! What is kept about passwords besides their verifiers: whose, of which one, and how long.
+//! Tests of derived credentials and cached verifiers: their owner, source password and lifetime.
 
 use std::{
     sync::Arc,
@@ -62,7 +62,7 @@ async fn keys_are_derived_from_the_accounts_own_password_alone() {
     };
     plain(&auth, format!("\0anna\0{}", app.as_str())).await.unwrap();
     plain(&auth, "anna\0tool\0of tool".to_owned()).await.unwrap();
-    // what follows is done after what was begun before
+    // Once this login's backfill has completed, that of the earlier logins has too.
     plain(&auth, "\0tool\0of tool".to_owned()).await.unwrap();
     until(|| kept(tool) == (true, true)).await;
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -70,7 +70,7 @@ async fn keys_are_derived_from_the_accounts_own_password_alone() {
     plain(&auth, "\0anna\0of anna".to_owned()).await.unwrap();
     until(|| kept(anna) == (true, true)).await;
 
-    // the NT hash goes with the password, however that was changed
+    // The NT hash becomes invalid with the password, however the password was changed.
     let account = auth.inner.people.account(anna).unwrap();
     assert!(crate::prove::ntlm::hash_of(&auth.inner, &account).is_some());
     let mut changed = (*account).clone();
@@ -97,7 +97,7 @@ async fn acting_as_somebody_forgets_none_of_their_failures() {
     }
     let got = plain(&auth, "\0anna\0secret".to_owned()).await.unwrap_err();
     assert_eq!(got.label(), "locked_out");
-    // and forgets its own
+    // The proxy user's own failures are reset.
     for _ in 0..3 {
         for _ in 0..2 {
             assert!(plain(&auth, "\0tool\0wrong".to_owned()).await.is_err());
@@ -122,7 +122,7 @@ async fn a_changed_password_goes_on_where_it_was_changed_only() {
     assert!(auth.password("anna", "battery staple", &web).await.is_ok());
 }
 
-/// A user of a source, whose last password is kept.
+/// A mapped user with a cached verifier whose directory is unreachable.
 struct Away {
     fake: Arc<Fake>,
     auth: Authenticator,
@@ -133,7 +133,7 @@ struct Away {
 }
 
 impl Away {
-    /// The source's only controller refuses connections.
+    /// Creates a source whose only controller refuses connections.
     async fn new(kind: SourceKind, ca: &str) -> Self {
         let fake = Fake::new();
         let (auth, folder) = authenticator(fake.clone()).await;
@@ -178,7 +178,7 @@ impl Away {
         got.map(|_| ()).map_err(|reason| reason.label())
     }
 
-    /// Makes the verifier one of so long ago.
+    /// Rewrites the verifier as if it had been stored `ago` earlier.
     fn made(&self, ago: Duration) {
         let (vault, context) = (&self.auth.inner.vault, context(self.anna.id));
         for (value, _) in self.fake.ephemerals.lock().values_mut() {
@@ -265,11 +265,11 @@ async fn guesses_of_others_do_not_keep_the_right_password_from_the_directory() {
     let from = origin(Service::Imap, true);
     let other = away.auth.password("anna", "a fourth guess", &from).await;
     assert_eq!(other.unwrap_err().label(), "locked_out");
-    // it was asked, and is away
+    // The directory is contacted and found unreachable, so the cached verifier is used.
     assert_eq!(away.sign_on().await, Ok(()));
 }
 
-/// Two directories are away, and their domains have rules of their own.
+/// Two directories are unreachable, and each has its own caching option.
 #[tokio::test]
 async fn each_source_says_whether_passwords_are_kept() {
     let away = Away::new(SourceKind::ActiveDirectory, "").await;

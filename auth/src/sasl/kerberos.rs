@@ -1,6 +1,7 @@
-//! Kerberos exchanges: SASL GSSAPI (RFC 4752), GSS-SPNEGO, HTTP Negotiate (RFC 4559).
+//! Kerberos exchanges: SASL GSSAPI (RFC 4752), GSS-SPNEGO and HTTP Negotiate (RFC 4559).
 //!
-//! GSS-SPNEGO and Negotiate end with the context; GSSAPI goes on with the security layer round.
+//! GSS-SPNEGO and Negotiate end when the context is established. GSSAPI continues with the security
+//! layer negotiation.
 
 use std::sync::Arc;
 
@@ -20,13 +21,13 @@ use crate::{
     remember::replays,
 };
 
-/// Most messages of one exchange; SPNEGO needs three.
+/// The maximum number of messages in one exchange. SPNEGO needs three.
 const MAX_MESSAGES: u8 = 10;
 
 /// arcfour-hmac (RFC 4757).
 const RC4: i64 = 23;
 
-/// One exchange.
+/// A Kerberos exchange.
 pub(crate) struct Kerberos {
     inner: Arc<Inner>,
     acceptor: Arc<Acceptor>,
@@ -34,20 +35,22 @@ pub(crate) struct Kerberos {
     origin: Origin,
     phase: Phase,
     messages: u8,
-    /// The AP-REQ, for explanations; what stands on its ticket, once it was checked to be for us.
+    /// The AP-REQ, which is kept to explain a failure. `header` is set once the ticket is confirmed
+    /// to be for this service.
     ap_req: Option<Vec<u8>>,
     head: Option<TicketHead>,
-    /// Who it is, once known.
+    /// The client principal, once it is known.
     principal: String,
     account: Option<Arc<Account>>,
 }
 
 enum Phase {
-    /// Establishing the context.
+    /// The context is being established.
     Establish(Box<Context>),
-    /// The context stands and the client was sent its last token: an empty message is next.
+    /// The context is established and the final token has been sent. The client must reply with an
+    /// empty message.
     Offer(Box<Context>),
-    /// The client chooses a layer.
+    /// The client must choose a security layer.
     Choose(Box<Context>),
     Over,
 }
@@ -76,7 +79,7 @@ impl Kerberos {
         }
     }
 
-    /// Takes the client's next message.
+    /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         match self.advance(input).await {
             Ok(step) => {
@@ -140,7 +143,7 @@ impl Kerberos {
         }
     }
 
-    /// Refuses what is not Kerberos, and tickets for others, before the library sees them.
+    /// Rejects non-Kerberos tokens and tickets for other services before they reach the library.
     fn look_at(&mut self, input: &[u8]) -> Result<(), Reason> {
         let token = Token::parse(input);
         match token {
@@ -148,7 +151,7 @@ impl Kerberos {
                 return Err(Reason::NotAvailable("NTLM".to_owned()));
             }
             Token::Unknown => return Err(malformed("this is not a Kerberos token")),
-            // The library would answer with an empty token and wait.
+            // The library would reply with an empty token and wait.
             Token::Kerberos(None) => return Err(malformed("this is not an AP-REQ")),
             Token::Spnego { .. } | Token::SpnegoAnswer(_)
                 if self.mechanism == Mechanism::Gssapi =>
@@ -172,7 +175,8 @@ impl Kerberos {
         }
         let authenticator =
             Authenticator::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is cut off"))?;
-        // A ticket without a key is explained by the library's answer; a weak session key needs no answer.
+        // A ticket with a weak key is left to the library, whose error explains it. A weak session
+        // key is rejected here.
         let takes =
             |etype| !is_weak(etype) || etype == RC4 && self.inner.people.flag(key::KERBEROS_RC4);
         if takes(head.etype) && !takes(authenticator.etype) {

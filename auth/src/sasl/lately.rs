@@ -1,10 +1,10 @@
-//! Single requests whose name and password were proven a moment ago.
+//! Authenticates HTTP Basic requests from the cache of recently verified credentials.
 
 use crate::{Identity, Mechanism, Origin, decide::lockout::Subject, grant::Grant, inner::Inner};
 
 impl Inner {
-    /// Who has proven this name and password less than a minute ago, if that would still be an identity now. `None`: the password is
-    /// to be looked at.
+    /// Returns the identity if this name and password were verified within the last minute and are
+    /// still valid. Returns `None` if the password must be verified.
     pub(crate) fn proven_lately(
         &self,
         (name, password): (&str, &str),
@@ -16,7 +16,7 @@ impl Inner {
         match &identity {
             Some(identity) => {
                 metrics::counter!("posthouse_auth_proven_lately_total").increment(1);
-                // as every right password does
+                // Every correct password resets the failure count.
                 self.lockout.succeed(identity.account.id);
             }
             None => self.proofs.drop_one(&tag),
@@ -30,16 +30,17 @@ impl Inner {
         if locked(Subject::network(origin.address)) || locked(Subject::Account(grant.account)) {
             return None;
         }
-        // the name may be somebody else's by now
+        // The name may have been reassigned to another account.
         let name = self.full_name(name, origin);
         self.people.login(&name).filter(|account| account.id == grant.account)?;
         let account =
             self.judge(grant, (&*self.admission.rules(), origin.service, origin.address)).ok()?;
-        // an expired password, a second factor since then
+        // The password may have expired, or a second factor may have been enabled.
         self.admission.identity(account, Mechanism::Basic, origin).ok()
     }
 
-    /// Keeps a proof. Those of application passwords cost little, and acting as others is written down each time.
+    /// Caches a successful login. App passwords are not cached because they are cheap to verify,
+    /// and proxy logins because each must be audited.
     pub(crate) fn keep_proof(&self, (name, password): (&str, &str), identity: &Identity) {
         if identity.credential().is_none() && identity.acting.is_none() {
             let tag = self.proofs.tag(name, password);
@@ -87,7 +88,7 @@ mod tests {
         let (_fake, auth, _folder, anna) = anna().await;
         assert_eq!(basic(&auth, "wrong").await.unwrap_err(), Reason::WrongPassword);
         let first = basic(&auth, SECRET).await.unwrap();
-        // whoever looks at a password of anna's waits here
+        // Holding all permits blocks every real verification of Anna's password.
         let queue = auth.inner.queue("anna", Some(&anna)).unwrap();
         let _all = queue.acquire_many(queue.available_permits() as u32).await.unwrap();
         let second = timeout(Duration::from_secs(5), basic(&auth, SECRET)).await.unwrap().unwrap();

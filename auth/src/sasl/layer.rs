@@ -1,12 +1,14 @@
-//! The security layer round after a GSSAPI context (RFC 4752 §3.1 and §3.2). We offer none: TLS is there for that.
+//! The security layer negotiation that follows a GSSAPI context (RFC 4752 §3.1 and §3.2). The
+//! server offers no layer, because TLS serves that purpose.
 
 use crate::{Reason, prove::password::text::MAX_NAME};
 
-/// Bit mask "no security layer", and a maximum message size of zero.
+/// The server's offer: the "no security layer" bit and a maximum message size of zero.
 pub(crate) const OFFER: [u8; 4] = [1, 0, 0, 0];
 
-/// Checks the client's choice; returns whom it wants to act as (empty: itself). The size that it can receive is of no
-/// interest without a layer, and clients send anything.
+/// Checks the client's choice and returns the authorization identity, which may be empty. The
+/// maximum message size is ignored, because it is irrelevant without a layer and clients send
+/// arbitrary values.
 pub(crate) fn answer(message: &[u8]) -> Result<&str, Reason> {
     let malformed = |text: &str| Reason::Malformed(text.to_owned());
     let Some((&[choice, _, _, _], authzid)) = message.split_first_chunk::<4>() else {

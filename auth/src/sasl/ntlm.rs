@@ -1,4 +1,4 @@
-//! NTLM by itself: SASL NTLM, HTTP NTLM (MS-NTHT), and the same within Negotiate by clients that leave SPNEGO away.
+//! Raw NTLM exchanges: SASL NTLM, HTTP NTLM (MS-NTHT), and Negotiate with clients that omit SPNEGO.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{
     sasl::ntlm_response::{self, Proven},
 };
 
-/// One exchange: NEGOTIATE, CHALLENGE, AUTHENTICATE.
+/// An NTLM exchange: NEGOTIATE, CHALLENGE and AUTHENTICATE.
 pub(crate) struct Ntlm {
     inner: Arc<Inner>,
     origin: Origin,
@@ -18,14 +18,14 @@ pub(crate) struct Ntlm {
 }
 
 enum Phase {
-    /// Nothing has come yet.
+    /// No message has been received yet.
     Begin,
-    /// The client has a challenge.
+    /// The CHALLENGE has been sent.
     Challenged(Box<Issued>),
     Over,
 }
 
-/// What a message led to.
+/// The result of processing an NTLM message.
 pub(crate) enum Progress {
     Challenge(Vec<u8>),
     Proven(Proven),
@@ -36,7 +36,7 @@ impl Ntlm {
         Self { inner, origin, phase: Phase::Begin }
     }
 
-    /// Takes the client's next message.
+    /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         match self.advance(input).await {
             Ok(Progress::Challenge(challenge)) => Step::Challenge(challenge),
@@ -45,7 +45,8 @@ impl Ntlm {
         }
     }
 
-    /// Takes the client's next message; a refusal is counted and recorded already, a success is not.
+    /// Processes the client's next message. A failure is recorded here, but the caller must record
+    /// a success.
     pub(crate) async fn advance(&mut self, input: &[u8]) -> Result<Progress, Reason> {
         match std::mem::replace(&mut self.phase, Phase::Over) {
             Phase::Begin => {
@@ -64,13 +65,13 @@ impl Ntlm {
         }
     }
 
-    /// Signs on who is proven.
+    /// Records a successful login and completes the exchange.
     pub(crate) fn accept(&self, proven: Proven, last: Option<Vec<u8>>) -> Step {
         self.inner.accepted(&proven.identity, &self.origin);
         Step::Done { identity: proven.identity, last }
     }
 
-    /// Counts and records a refusal.
+    /// Counts and records a failure.
     pub(crate) fn refuse(&self, reason: Reason) -> Reason {
         self.inner.refused(Failure::new(reason, "", None), Mechanism::Ntlm, &self.origin)
     }

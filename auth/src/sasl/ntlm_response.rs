@@ -1,7 +1,7 @@
-//! Who an NTLM response belongs to, and whether it is right.
+//! Verifies an NTLM response and determines its account.
 //!
-//! A mapped user is who the controller says, not who the client says. A local user is found by name, and never under the name
-//! of a domain that is not ours.
+//! A mapped user's identity is the one that the domain controller reports, not the one that the
+//! client claims. A local user is found by name, and never under the name of a foreign domain.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -28,28 +28,30 @@ use crate::{
     reason::escaped,
 };
 
-/// Whether NTLM is on for a connection: under TLS, from an address of the setting, and if somebody could sign on with it.
+/// Returns whether NTLM is available on a connection. It requires TLS, a client address in the
+/// configured networks, and either local NT hashes or a domain membership.
 pub(crate) fn is_offered(inner: &Inner, origin: &Origin) -> bool {
     origin.tls
         && contains(&inner.people.text(key::NTLM_NETWORKS), origin.address)
         && (inner.people.flag(key::NTLM_LOCAL_HASHES) || inner.domain.names().is_some())
 }
 
-/// Answers a NEGOTIATE.
+/// Creates the challenge in reply to a NEGOTIATE.
 pub(crate) fn challenge(inner: &Inner, negotiate: &[u8]) -> Result<Issued, Reason> {
     let names = inner.domain.names();
     let names = names.unwrap_or_else(|| TargetNames::alone(&inner.options.host));
     Issued::new(negotiate, &names, rand::rng().random(), inner.now())
 }
 
-/// Somebody who has proven who he is.
+/// A successful NTLM authentication.
 pub(crate) struct Proven {
     pub(crate) identity: Identity,
     pub(crate) session: Session,
 }
 
-/// Checks, counts, logs and records an AUTHENTICATE; the success is logged by [`Proven`]'s owner, who may have more to
-/// check. Goes on to the end when the client hangs up: an attempt that was made counts.
+/// Verifies an AUTHENTICATE and records any failure. The caller records a success, because it may
+/// have further checks to make. The work runs in its own task, so the attempt counts even if the
+/// client disconnects.
 pub(crate) async fn prove(
     inner: Arc<Inner>,
     issued: Issued,
@@ -112,18 +114,19 @@ async fn prove_response(
     origin: &Origin,
 ) -> Result<(Arc<Account>, Key), Reason> {
     check_lockout(inner, &account)?;
-    // Before anybody is asked: what is refused anyhow proves nothing to a guesser.
+    // The access rules are checked first, so that a login that is denied anyway reveals nothing
+    // about the password.
     inner.admission.allow_here(account.id, origin)?;
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
             let hash = local::hash_of(inner, &account);
-            // Without a hash, one that nobody has is compared: it takes as long.
+            // If no hash is stored, a random one is checked so that the timing is the same.
             let known = hash.is_some();
             let hash = hash.unwrap_or_else(|| Key::new(rand::rng().random()));
             let key = answer.verify(&hash).filter(|_| known).ok_or(Reason::WrongPassword)?;
             Ok((account, key))
         }
-        // Not worth a failure at the domain controller.
+        // A disabled account is rejected without risking a failure at the domain controller.
         (AccountOrigin::Mapped { .. }, State::Disabled(cause)) => {
             Err(Reason::Disabled(cause.clone()))
         }
@@ -172,8 +175,10 @@ fn authenticated(
     found.ok_or_else(|| Reason::NotMapped(escaped(&name)))
 }
 
-/// Asks the controller, which counts wrong answers: no more of them than of wrong passwords. Two answers made with one password are
-/// not alike, so each counts; who was right from the same address before is let through once more when all places are taken.
+/// Submits a response to the domain controller, under the same throttle as passwords because the
+/// controller counts failures. Responses for the same password differ, so each one counts. A client
+/// that has succeeded from the same address before gets one extra attempt when all slots are
+/// occupied.
 async fn ask(
     inner: &Inner,
     account: &Account,
@@ -194,7 +199,8 @@ async fn ask(
     Ok(verified)
 }
 
-/// Whose account it would be. A mapped user's is only asked for at the controller, which has the last word.
+/// Returns the account that the response claims. For a mapped user, the domain controller's result
+/// takes precedence.
 fn claimed(inner: &Inner, answer: &Answer) -> Option<Arc<Account>> {
     let (user, domain) = (answer.user.as_str(), answer.domain.as_str());
     let people = &inner.people;
@@ -205,7 +211,7 @@ fn claimed(inner: &Inner, answer: &Answer) -> Option<Arc<Account>> {
     } else if domain.contains('.') {
         people.login(&format!("{user}@{domain}"))
     } else {
-        // What clients put in that know no domain: the name that we called ourselves in the challenge.
+        // A client that has no domain sends the server's name from the challenge.
         let alone = TargetNames::alone(&inner.options.host).nb_computer;
         let member = inner.domain.names();
         let ours = member.as_ref().map_or(&alone, |names| &names.nb_computer);
@@ -219,7 +225,8 @@ fn claimed(inner: &Inner, answer: &Answer) -> Option<Arc<Account>> {
     found.filter(|account| account.user().is_some())
 }
 
-/// How the failure is found again: under a name of the account, or as the client wrote it if it is nobody's.
+/// Returns the name under which a failure is recorded: a name of the account, or the client's own
+/// spelling if the account is unknown.
 fn shown(answer: &Answer, account: Option<&Account>) -> String {
     let Some(account) = account else {
         return match answer.domain.as_str() {

@@ -1,4 +1,4 @@
-//! One check of one password, whoever it belongs to.
+//! Password authentication for local users, mapped users and app passwords.
 
 use std::sync::Arc;
 
@@ -21,26 +21,27 @@ use crate::{
     reason::escaped,
 };
 
-/// A name and a password, as a mechanism brought them.
+/// A name and password as supplied by a mechanism.
 #[derive(Clone)]
 pub(crate) struct Claim {
     pub(crate) mechanism: Mechanism,
     pub(crate) origin: Origin,
     pub(crate) name: String,
     pub(crate) password: Result<Password, Reason>,
-    /// Whom to act as; empty: the same.
+    /// The authorization identity. It is empty if the client acts as itself.
     pub(crate) authzid: String,
-    /// The password is to be changed to this one: then it may have expired.
+    /// The new password, if this is a password change. The current password may then have expired.
     pub(crate) new_password: Option<Zeroizing<String>>,
 }
 
-/// As [`check_with_code`], without a code.
+/// Works like [`check_with_code`] without a second factor code.
 pub(crate) async fn check(inner: Arc<Inner>, claim: Claim) -> Result<Identity, Reason> {
     check_with_code(inner, claim, None).await
 }
 
-/// Checks, counts, logs and records; where the second factor is asked for, the sign-on succeeds with the code only. Goes on to the
-/// end when the client hangs up: an attempt that was made counts.
+/// Verifies a password login, and logs and records the result. If a second factor is required, the
+/// login succeeds only with a valid code. The work runs in its own task, so the attempt counts even
+/// if the client disconnects.
 pub(crate) async fn check_with_code(
     inner: Arc<Inner>,
     claim: Claim,
@@ -65,7 +66,9 @@ pub(crate) async fn check_with_code(
                 if let (Reason::WrongPassword, Some(account)) = (&reason, account) {
                     look_for_a_card(&inner, account, claim.name.clone());
                 }
-                // The page is told in any case. A directory may have been asked more than once about somebody who is in it.
+                // A missing code is not delayed, because the web UI is told about it anyway. With
+                // external directories the delay is tripled, because a known user can take several
+                // directory queries.
                 if reason != Reason::SecondFactorWanted {
                     let times = if inner.people.sources().is_empty() { 1 } else { 3 };
                     tokio::time::sleep_until(started + inner.tuning.floor * times).await;
@@ -77,7 +80,8 @@ pub(crate) async fn check_with_code(
     task.await.unwrap_or(Err(Reason::Busy))
 }
 
-/// Corrects what was recorded, if the password may have been right. Behind the answer, so that it takes no longer than others.
+/// Reclassifies a wrong-password failure if the account requires a smart card. The check runs in
+/// the background so that it does not affect the response time.
 fn look_for_a_card(inner: &Inner, account: Arc<Account>, name: String) {
     let (directories, failures) = (inner.directories.clone(), inner.failures.clone());
     tokio::spawn(async move {
@@ -87,14 +91,14 @@ fn look_for_a_card(inner: &Inner, account: Arc<Account>, name: String) {
     });
 }
 
-/// The password, and then the code.
+/// Verifies the password and then the second factor.
 async fn judge(inner: &Arc<Inner>, claim: &Claim, code: Option<&str>) -> Result<Identity, Failure> {
     let identity = verify(inner, claim).await?;
-    // The password is that of who signed on, not of who it acts as.
+    // The password belongs to the user who authenticated, not to the authorization identity.
     let signed_on = identity.acting.as_ref().unwrap_or(&identity.account);
     inner.lockout.succeed(signed_on.id);
     match (&claim.new_password, &claim.password) {
-        // before the code, which works once
+        // The new password is validated before the single-use code is consumed.
         (Some(new), Ok(old)) => {
             let judged = credentials::judge_new(inner, signed_on, old.as_sent(), new).await;
             judged.map_err(|reason| Failure::new(reason, &claim.name, Some(signed_on.clone())))?;
@@ -111,7 +115,7 @@ async fn judge(inner: &Arc<Inner>, claim: &Claim, code: Option<&str>) -> Result<
     Ok(identity)
 }
 
-/// A local password was proven: what is kept about it and is missing follows, behind the sign-on.
+/// Stores any missing derived credentials of a verified local password in the background.
 fn proven(inner: &Arc<Inner>, account: &Arc<Account>, claim: &Claim) {
     let Ok(password) = claim.password.clone() else { return };
     if account.origin != AccountOrigin::Local || !inner.people.can_change() {
@@ -154,7 +158,7 @@ async fn verify(inner: &Arc<Inner>, claim: &Claim) -> Result<Identity, Failure> 
     inner.acting.act(identity, &claim.authzid, &claim.origin).await.map_err(failed)
 }
 
-/// The account, once the password has proven it, and the application password if it was one.
+/// The authenticated account, and the id of the app password if one was used.
 type Proof = (Arc<Account>, Option<CredentialId>);
 
 async fn prove(
@@ -171,12 +175,13 @@ async fn prove(
         let reason = Reason::LockedOut("too many failures for this account".to_owned());
         return Err(in_vain(inner, password, reason).await);
     }
-    // Before anybody is asked: what is refused anyhow proves nothing to a guesser.
+    // The access rules are checked first, so that a login that is denied anyway reveals nothing
+    // about the password.
     if let Err(reason) = inner.admission.allow_here(account.id, origin) {
         return Err(in_vain(inner, password, reason).await);
     }
     match inner.find_app_password(account.id, password.as_sent(), origin.service) {
-        // Whoever has it could make more of them on the pages.
+        // The web UI rejects app passwords, because a session there could create more of them.
         Found::Proven(_) if admission::asks_for_code(*mechanism, origin.service) => {
             let reason = Reason::NotAllowedHere("an application password is not for pages".into());
             return Err(in_vain(inner, password, reason).await);
@@ -202,7 +207,7 @@ async fn prove(
                 Err(_) => Err(Reason::Busy),
             }
         }
-        // Not worth a failure at the domain controller.
+        // A disabled account is rejected without risking a failure at the domain controller.
         (AccountOrigin::Mapped { .. }, State::Disabled(cause)) => {
             Err(in_vain(inner, password, Reason::Disabled(cause.clone())).await)
         }
@@ -213,7 +218,7 @@ async fn prove(
                     Ok((account, None))
                 }
                 Err(Unproven::Answered(Reason::PasswordExpired)) if renews => Ok((account, None)),
-                // Only silence: whatever the directory has answered, counts.
+                // The cached verifier is used only if the directory gave no response.
                 Err(Unproven::NotReached(text) | Unproven::Unheard(text)) => {
                     away(inner, account, password, text).await
                 }
@@ -223,14 +228,16 @@ async fn prove(
     }
 }
 
-/// Asks the account's source about a password, if that can do no harm there.
+/// Verifies a password with the account's external directory, unless that could lock the account
+/// there.
 async fn ask(inner: &Inner, account: &Account, password: &Password) -> Result<(), Unproven> {
     let likely = async { inner.cached.fits(account, password).await == Some(true) };
     let ask = |deadline| mapped::verify(&inner.directories, account, password, deadline);
     inner.upstream.guard(account, password.as_sent().as_bytes(), likely, ask).await
 }
 
-/// What the directory, or what is known of it, says against a password, and what becomes of the verifier that is kept.
+/// Converts a directory's rejection to an authentication error, and invalidates the cached verifier
+/// if the rejection contradicts it.
 pub(crate) async fn refused(
     inner: &Inner,
     account: &Account,
@@ -242,7 +249,7 @@ pub(crate) async fn refused(
     }
     match unproven.into_reason() {
         Reason::WrongPassword => {
-            // takes as long as a verification in any case
+            // Every branch computes one Argon2id hash, so the timing is the same.
             match inner.cached.fits(account, password).await {
                 Some(true) => inner.cached.forget(account.id).await,
                 Some(false) => {}
@@ -250,13 +257,14 @@ pub(crate) async fn refused(
             }
             Reason::WrongPassword
         }
-        // An unknown user costs this much, too, however busy the node is.
+        // An unknown user also costs one hash, so the timing matches even under load.
         reason if reason.is_guess() => in_vain(inner, password, reason).await,
         reason => reason,
     }
 }
 
-/// The directory does not answer: what it found right last counts for a while, if that is allowed.
+/// Verifies a password against the cached verifier while the directory is unreachable, if caching
+/// is enabled.
 async fn away(
     inner: &Inner,
     account: Arc<Account>,
@@ -274,7 +282,7 @@ async fn away(
     }
 }
 
-/// Takes as long as a verification that fails.
+/// Returns `reason` after computing a dummy hash, which takes as long as a failed verification.
 async fn in_vain(inner: &Inner, password: &Password, reason: Reason) -> Reason {
     match inner.local.verify(None, password).await {
         Ok(_) => reason,
@@ -283,8 +291,8 @@ async fn in_vain(inner: &Inner, password: &Password, reason: Reason) -> Reason {
 }
 
 impl Inner {
-    /// Judges the code of a sign-on whose password is right. Wrong codes are counted by themselves: a right password does not
-    /// forget them.
+    /// Verifies the second factor after a correct password. Wrong codes have their own counter,
+    /// which a correct password does not reset.
     async fn second_factor(&self, account: AccountId, code: Option<&str>) -> Result<(), Reason> {
         if !self.totp_state(account).on {
             return Ok(());

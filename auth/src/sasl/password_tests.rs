@@ -1,4 +1,4 @@
-//! Passwords through the public entry: who gets in, what strangers see, lock-out.
+//! Tests of password logins through the public API: results, information disclosure and lockout.
 
 use std::time::{Duration, Instant};
 
@@ -78,7 +78,7 @@ async fn no_password_is_taken_without_tls() {
     }
 }
 
-/// One line per case: mechanism, the client's messages, what the last step is.
+/// Each case holds the mechanism, the client's messages and the expected final step.
 #[tokio::test]
 async fn sasl_exchanges_of_passwords() {
     let (fake, auth, _folder) = with_ada().await;
@@ -91,7 +91,7 @@ async fn sasl_exchanges_of_passwords() {
         ("PLAIN", &["\0ada\0wrong"], "wrong name or password"),
         ("PLAIN", &["\0bob\0"], "wrong name or password"),
         ("PLAIN", &["ada"], "malformed"),
-        ("PLAIN", &["\0ada\0wrong", "\0ada\0correct horse"], "malformed"), // one try an exchange
+        ("PLAIN", &["\0ada\0wrong", "\0ada\0correct horse"], "malformed"), // An exchange allows only one attempt.
         ("LOGIN", &["ada"], "Password:"),
         ("login", &["ada", "correct horse"], "done"),
         ("LOGIN", &["ada", "wrong"], "wrong name or password"),
@@ -175,7 +175,7 @@ async fn guesses_at_several_nodes_count_together_and_one_success_forgets_them_al
         until(settled).await;
         refused
     };
-    // two of each node are told, and forgotten with the right password, wherever that is typed
+    // Each node publishes two failures, and a correct password on any node resets them all.
     for _ in 0..3 {
         for number in 0..6 {
             assert_eq!(guess(number).await, Reason::WrongPassword);
@@ -228,8 +228,8 @@ async fn a_client_that_hangs_up_has_still_used_its_try() {
     assert!(matches!(reason, Reason::LockedOut(_)));
 }
 
-/// 1,000 tries each through the whole entry, interleaved, compared by their medians; without the floor, as a stranger would see
-/// them on a node so busy that the floor is too low.
+/// Compares the median times of 1,000 interleaved attempts each. The minimum failure delay is
+/// disabled, which models a node so busy that the delay hides nothing.
 #[tokio::test]
 async fn unknown_user_and_wrong_password_take_the_same_time() {
     let fake = Fake::new();
@@ -249,7 +249,7 @@ async fn unknown_user_and_wrong_password_take_the_same_time() {
         let [known, unknown] = times.map(median);
         known.as_secs_f64() / unknown.as_secs_f64()
     };
-    // a difference that a stranger could use is there each time; that of a busy machine is not
+    // An exploitable difference appears in every round, whereas noise from a busy machine does not.
     let mut ratios = Vec::new();
     while !ratios.last().is_some_and(|ratio| (0.75..1.33).contains(ratio)) {
         assert!(ratios.len() < 3, "known to unknown: {ratios:?}");

@@ -1,11 +1,11 @@
-//! PLAIN (RFC 4616): the message.
+//! Parses the PLAIN message (RFC 4616).
 
 use crate::{
     Reason,
     prove::password::text::{MAX_NAME, MAX_PASSWORD},
 };
 
-/// RFC 4616 §2: authzid, authcid, passwd.
+/// The fields of a PLAIN message (RFC 4616 §2).
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Message<'a> {
     pub(crate) authzid: &'a str,

@@ -1,8 +1,9 @@
-//! SCRAM-SHA-256 and SCRAM-SHA-256-PLUS (RFC 5802, RFC 7677): local users prove their password without sending it, and see that we
-//! know it, too; with -PLUS, that nobody stands between.
+//! SCRAM-SHA-256 and SCRAM-SHA-256-PLUS (RFC 5802, RFC 7677). A local user and the server prove to
+//! each other that they know the password, without transmitting it. The -PLUS variant also detects
+//! a man in the middle.
 //!
-//! Who has no keys here (unknown, mapped, a password from before) is answered like everybody else: with a salt that stays the
-//! same for the name, and a refusal at the end.
+//! A name without stored keys (an unknown user, a mapped user or an older password) is treated like
+//! any other: it receives a stable salt and fails at the final step.
 
 #[cfg(test)]
 mod tests;
@@ -26,13 +27,13 @@ use crate::{
     },
 };
 
-/// Octets of our part of the nonce.
+/// The length of the server's part of the nonce, in octets.
 const NONCE_LEN: usize = 18;
-/// Purposes of keyed hashes.
+/// The purpose strings of the keyed hashes that generate dummy credentials.
 const FAKE_SALT: &str = "salt of SCRAM for names without keys";
 const FAKE_KEYS: &str = "keys of SCRAM for names without keys";
 
-/// Channel binding data of `kind` (RFC 5929, RFC 9266), if we have it.
+/// Returns the channel binding data of type `kind` (RFC 5929, RFC 9266) if the connection has it.
 fn binding<'a>(origin: &'a Origin, kind: &str) -> Option<&'a [u8]> {
     match kind {
         "tls-exporter" => origin.exporter.as_deref(),
@@ -41,12 +42,12 @@ fn binding<'a>(origin: &'a Origin, kind: &str) -> Option<&'a [u8]> {
     }
 }
 
-/// Whether -PLUS makes sense on a connection.
+/// Returns whether the connection supports channel binding.
 pub(crate) fn can_bind(origin: &Origin) -> bool {
     origin.exporter.is_some() || origin.channel_binding.is_some()
 }
 
-/// One exchange.
+/// A SCRAM exchange.
 pub(crate) struct Scram {
     inner: Arc<Inner>,
     mechanism: Mechanism,
@@ -60,18 +61,19 @@ enum Phase {
     Over,
 }
 
-/// What the client's last message must fit.
+/// The state against which the client-final-message is verified.
 struct Pending {
     name: String,
     authzid: String,
     account: Option<Arc<Account>>,
     keys: Keys,
-    /// The keys are nobody's.
+    /// Whether `keys` holds dummy keys.
     fake: bool,
-    /// gs2-header and channel binding data.
+    /// The gs2-header followed by the channel binding data.
     binding: Vec<u8>,
     nonce: String,
-    /// client-first-message-bare, server-first-message, and the commas.
+    /// The start of the AuthMessage: client-first-message-bare and server-first-message, each
+    /// followed by a comma.
     signed: String,
 }
 
@@ -80,7 +82,7 @@ impl Scram {
         Self { inner, mechanism, origin, phase: Phase::First }
     }
 
-    /// Takes the client's next message.
+    /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         let started = Instant::now();
         let result = match std::mem::replace(&mut self.phase, Phase::Over) {
@@ -103,7 +105,7 @@ impl Scram {
         message.name = self.inner.full_name(&message.name, &self.origin);
         let binding = self.bound(&message).map_err(|r| Failure::new(r, &message.name, None))?;
         let account = self.inner.people.login(&message.name).filter(|a| a.user().is_some());
-        // Both, whoever it is: they take the same time.
+        // The dummy keys are always computed, so that the timing does not depend on the user.
         let nobody = self.nobody(&message.name, account.as_deref());
         let own = account.as_deref().and_then(|account| Keys::of(&self.inner, account));
         let fake = own.is_none();
@@ -119,8 +121,8 @@ impl Scram {
         Ok(challenge.into_bytes())
     }
 
-    /// What `c=` must be (§6). A client that could bind and thinks that we cannot was lied to about our mechanisms, if -PLUS is
-    /// among them.
+    /// Returns the expected value of `c=` (§6). If -PLUS is advertised and the client believes that
+    /// the server lacks channel binding, the mechanism list has been tampered with.
     fn bound(&self, message: &ClientFirst<'_>) -> Result<Vec<u8>, Reason> {
         let plus = self.mechanism == Mechanism::ScramSha256Plus;
         let data = match message.flag {
@@ -142,8 +144,8 @@ impl Scram {
         Ok([message.gs2_header.as_bytes(), data].concat())
     }
 
-    /// Keys that no password fits. An account has the same by all its names, and a name that nobody has with and without
-    /// its domain.
+    /// Returns keys that match no password. They are the same for all names of an account, and for
+    /// an unknown name with or without its domain.
     fn nobody(&self, name: &str, account: Option<&Account>) -> Keys {
         let who = match account {
             Some(account) => account.id.0.to_string(),

@@ -1,4 +1,5 @@
-//! SPNEGO (RFC 4178): chooses between Kerberos, whose tokens go to its library as they are, and NTLM, which is ours.
+//! SPNEGO (RFC 4178), which selects Kerberos or NTLM. Kerberos tokens are passed unchanged to the
+//! library, and NTLM is handled in this crate.
 
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use crate::{
     sasl::ntlm_response::{self, Proven},
 };
 
-/// One exchange.
+/// A SPNEGO exchange.
 pub(crate) struct Spnego {
     inner: Arc<Inner>,
     mechanism: Mechanism,
@@ -26,10 +27,10 @@ pub(crate) struct Spnego {
 }
 
 enum State {
-    /// Nothing has come yet.
+    /// No message has been received yet.
     Begin,
     Kerberos(Box<Kerberos>),
-    /// NTLM without SPNEGO around it.
+    /// NTLM without a SPNEGO wrapper.
     Raw(Ntlm),
     Ntlm(Box<Negotiation>),
     Over,
@@ -38,11 +39,12 @@ enum State {
 /// NTLM within SPNEGO.
 struct Negotiation {
     ntlm: Ntlm,
-    /// MechTypeList as the client sent it.
+    /// The MechTypeList as the client encoded it.
     list: Vec<u8>,
-    /// NTLM was not the client's first choice, so the list must be signed: somebody may have shortened it.
+    /// Whether a mechListMIC is required. It is required if NTLM was not the client's first choice,
+    /// because an attacker may have altered the list.
     mic_needed: bool,
-    /// Nothing was answered yet that names the mechanism.
+    /// Whether the reply that names the selected mechanism is still to be sent.
     first: bool,
 }
 
@@ -51,7 +53,7 @@ impl Spnego {
         Self { inner, mechanism, origin, state: State::Begin }
     }
 
-    /// Takes the client's next message.
+    /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         let state = match std::mem::replace(&mut self.state, State::Over) {
             State::Begin => match self.choose(input) {
@@ -83,7 +85,7 @@ impl Spnego {
         }
     }
 
-    /// Whether it waits for the next message of NTLM.
+    /// Returns whether the exchange expects another NTLM message.
     pub(crate) fn goes_on_with_ntlm(&self) -> bool {
         matches!(self.state, State::Raw(_) | State::Ntlm(_))
     }
@@ -95,7 +97,8 @@ impl Spnego {
         step
     }
 
-    /// Kerberos if the client prefers it to NTLM, or if NTLM is off for it; the library then says what is wrong.
+    /// Selects Kerberos if the client prefers it to NTLM or NTLM is not available to the client.
+    /// The Kerberos exchange then reports any error.
     fn choose(&self, input: &[u8]) -> Result<State, Reason> {
         let acceptor = self.inner.keytabs.acceptor();
         if ntlm_response::is_offered(&self.inner, &self.origin) {
@@ -136,7 +139,7 @@ impl Negotiation {
         let first = std::mem::replace(&mut self.first, false);
         let state = if self.mic_needed { NegState::RequestMic } else { NegState::Incomplete };
         let (token, mic) = if let Some(init) = Init::parse(input).filter(|_| first) {
-            // Another mechanism's first token is of no use.
+            // An optimistic token for another mechanism is discarded.
             (init.token.filter(|_| !self.mic_needed), None)
         } else {
             let parsed = Answer::parse(input).ok_or_else(|| {
@@ -153,7 +156,7 @@ impl Negotiation {
         };
         match self.ntlm.advance(token).await? {
             Progress::Challenge(challenge) => {
-                // The client knows already which mechanism it is, unless this is our first answer.
+                // Only the first reply names the mechanism and requests a MIC.
                 let state = if first { state } else { NegState::Incomplete };
                 Ok(Step::Challenge(answer(state, first, Some(&challenge), None)))
             }
@@ -165,7 +168,7 @@ impl Negotiation {
         }
     }
 
-    /// Checks the client's signature of its list, and makes ours.
+    /// Verifies the client's mechListMIC and computes the server's.
     fn signed(&self, proven: &Proven, mic: Option<&[u8]>) -> Result<Option<Vec<u8>>, Reason> {
         let altered = |text: &str| Reason::Ntlm(NtlmRefusal::Altered(text.to_owned()));
         let Some(mic) = mic else {

@@ -1,5 +1,5 @@
-//! Kerberos exchanges without a KDC: what is offered when, and what is refused before and by the library. Good tickets are
-//! in the lab test (`tests/tests/it/kerberos.rs`).
+//! Tests of Kerberos exchanges without a KDC: mechanism availability, and rejection before and by
+//! the library. Valid tickets are covered by the lab test (`tests/tests/it/kerberos.rs`).
 
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ async fn a_node_that_joined_takes_what_is_replicated_into_use() {
     assert!(second.secret("cluster.other").is_none());
     assert!(!fake.secret("cluster.authority").unwrap().windows(5).any(|w| w == b"a key"));
 
-    // and what comes later
+    // Later changes are loaded too.
     let newer = file(&[("imap/mail.example.test@R", 3, 18)]);
     let entries = first.put_keytab(actor(), &newer).await.unwrap();
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
@@ -105,7 +105,8 @@ async fn what_is_no_keytab_is_refused_and_the_present_one_stays() {
     assert_eq!(auth.keytab().len(), 3);
 }
 
-/// One line per case: mechanism, service, the client's first token, the reason.
+/// Each case holds the mechanism, the service, the client's first token and the expected error
+/// label.
 #[tokio::test]
 async fn tokens_that_are_refused() {
     let (_fake, auth, _folder) = with_keytab().await;
@@ -127,7 +128,7 @@ async fn tokens_that_are_refused() {
         ("GSSAPI", Service::Imap, ap_req("imap/mail.example.test@R", 3, 18), "no_key"),
         ("GSSAPI", Service::Imap, ap_req("imap/mail.example.test@R", 2, 23), "no_key"),
         ("GSSAPI", Service::Imap, ap_req("imap/mail.example.test@X", 2, 18), "no_key"),
-        ("GSSAPI", Service::Imap, good.clone(), "no_key"), // encrypted with nothing
+        ("GSSAPI", Service::Imap, good.clone(), "no_key"), // The ticket has dummy ciphertext.
         ("GSS-SPNEGO", Service::Imap, spnego(&[KRB5], Some(&good)), "no_key"),
         ("GSS-SPNEGO", Service::Imap, spnego(&[NTLMSSP], Some(&ntlm)), "not_available"),
         ("GSS-SPNEGO", Service::Imap, ntlm.clone(), "not_available"),
@@ -142,12 +143,12 @@ async fn tokens_that_are_refused() {
         };
         assert_eq!(reason.label(), label, "{mechanism}: {reason}");
         assert!(!auth.failures(None, 1)[0].remedies.is_empty());
-        // Over is over.
+        // A finished exchange rejects further messages.
         assert!(matches!(exchange.step(&token).await, Step::Failed(Reason::Malformed(_))));
     }
 }
 
-/// A mechanism that is negotiated for Kerberos without a ticket is asked for one, once.
+/// A client that offers Kerberos without an optimistic ticket is asked for one, once.
 #[tokio::test]
 async fn spnego_that_prefers_ntlm_is_asked_for_kerberos() {
     let (_fake, auth, _folder) = with_keytab().await;
@@ -196,7 +197,7 @@ async fn tickets_are_taken_without_tls_unless_the_setting_forbids_it() {
     }
 }
 
-/// Replaces the last occurrence.
+/// Replaces the last occurrence of `from` with `to`.
 fn altered(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let at = bytes.windows(from.len()).rposition(|window| window == from).unwrap();
     [&bytes[..at], to, &bytes[at + from.len()..]].concat()

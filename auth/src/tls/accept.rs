@@ -1,4 +1,4 @@
-//! The handshake, in one way for all protocols.
+//! The server-side TLS handshake for all protocols.
 
 use std::{io, net::IpAddr, sync::Arc};
 
@@ -12,11 +12,12 @@ use super::{
     shown::{Certificates, Chooser},
 };
 
-/// What browsers can speak.
+/// The ALPN protocols for browsers.
 const WEB: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 impl ServerTls {
-    /// Takes a client of mail or address book that comes from this address. The caller bounds the time.
+    /// Performs the handshake with a mail or LDAP client at `from`. The caller must apply a
+    /// timeout.
     pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -26,8 +27,9 @@ impl ServerTls {
         self.handshake(stream, from, config, None).await
     }
 
-    /// Takes a browser: with HTTP/2, and without asking for a certificate. `None`: an authority has asked whether a name leads
-    /// here, and has its answer.
+    /// Performs the handshake with a browser, offering HTTP/2 and requesting no client certificate.
+    /// Returns `None` if the connection was an ACME tls-alpn-01 validation, which the handshake has
+    /// completed.
     pub async fn accept_web<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,

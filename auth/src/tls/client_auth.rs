@@ -1,4 +1,4 @@
-//! Asking clients for certificates, without judging them.
+//! Requests client certificates without validating them in the handshake.
 
 use std::{fmt, sync::Arc};
 
@@ -10,11 +10,11 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, UnixTime};
 
-/// Whether clients are asked.
+/// Whether a client certificate is requested.
 #[derive(Clone, Debug)]
 pub(crate) enum ClientAuth {
     Off,
-    /// For any certificate; these authorities are named, so that the client's program knows which one to offer.
+    /// Any certificate is accepted. The listed CA names help the client to choose one.
     Any(Vec<DistinguishedName>),
 }
 
@@ -31,7 +31,8 @@ impl PartialEq for ClientAuth {
     }
 }
 
-/// Takes any certificate whose key the client proves to have; the sign-on judges it.
+/// Accepts any certificate for which the client proves possession of the key. The certificate is
+/// validated at login.
 pub(super) struct Asking {
     pub(super) hints: Vec<DistinguishedName>,
     pub(super) provider: Arc<CryptoProvider>,

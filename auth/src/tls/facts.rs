@@ -1,31 +1,32 @@
-//! What a TLS connection says of itself, for sign-ons over it.
+//! The properties of a TLS connection that authentication uses.
 
 use std::{fmt, sync::Arc};
 
 use rustls::{CommonState, ProtocolVersion, ServerConnection};
 use rustls_pki_types::CertificateDer;
 
-/// RFC 9266 §2.
+/// The exporter label of RFC 9266 §2.
 pub(super) const EXPORTER_LABEL: &[u8] = b"EXPORTER-Channel-Binding";
-/// Octets of a tls-exporter binding.
+/// The length of a tls-exporter binding, in octets.
 const EXPORTER_LEN: usize = 32;
-/// Most certificates of a client's chain that are looked at.
+/// The maximum number of certificates that are kept from a client's chain.
 const MAX_CHAIN: usize = 8;
 
-/// What a TLS connection says of itself.
+/// The channel bindings and client certificate of a TLS connection.
 #[derive(Clone, Debug, Default)]
 pub struct TlsFacts {
-    /// tls-server-end-point (RFC 5929): hash of the certificate that the client was shown.
+    /// The tls-server-end-point binding (RFC 5929), a hash of the certificate that the client
+    /// received.
     pub end_point: Option<Vec<u8>>,
-    /// tls-exporter (RFC 9266). Under TLS 1.2 it would need the extended master secret, which the library does not tell us
-    /// of: there is none then.
+    /// The tls-exporter binding (RFC 9266). It is `None` with TLS 1.2, where it requires the
+    /// extended master secret, whose use rustls does not report.
     pub exporter: Option<Vec<u8>>,
-    /// What the client showed, if it was asked and had something.
+    /// The client's certificate chain, if one was requested and presented.
     pub certificate: Option<ClientChain>,
 }
 
-/// A client's certificate, then those that lead to an authority. The client has proven in the handshake that it has the
-/// key; who it is, and whether the certificate is to be believed, is judged when it signs on.
+/// A client's certificate followed by its intermediates. The handshake has proved possession of the
+/// key. Trust and identity are checked at login.
 #[derive(Clone)]
 pub struct ClientChain(Arc<[CertificateDer<'static>]>);
 
@@ -35,7 +36,7 @@ impl ClientChain {
         (!chain.is_empty()).then_some(Self(chain))
     }
 
-    /// The client's own certificate and the others.
+    /// Returns the leaf certificate and the intermediates.
     pub(crate) fn split(&self) -> Option<(&CertificateDer<'static>, &[CertificateDer<'static>])> {
         self.0.split_first()
     }
@@ -48,7 +49,7 @@ impl fmt::Debug for ClientChain {
 }
 
 impl TlsFacts {
-    /// Right after the handshake.
+    /// Reads the properties of a connection that has completed its handshake.
     pub(super) fn of(connection: &ServerConnection, end_point: Option<Vec<u8>>) -> Self {
         let certificate = connection.peer_certificates().and_then(ClientChain::new);
         Self { end_point, exporter: exporter(connection), certificate }
@@ -60,6 +61,6 @@ fn exporter(connection: &ServerConnection) -> Option<Vec<u8>> {
     if state.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;
     }
-    // RFC 9266 §2: a context of length zero.
+    // RFC 9266 §2 specifies a zero-length context.
     connection.export_keying_material(vec![0; EXPORTER_LEN], EXPORTER_LABEL, Some(&[])).ok()
 }

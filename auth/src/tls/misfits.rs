@@ -1,5 +1,6 @@
-//! Clients that could not connect because of what they know, or of what they think of our certificate: the administrator has to
-//! hear of them from us, since all that their users see is that nothing works.
+//! Records handshakes that failed because of the client's TLS capabilities or its distrust of the
+//! server certificate. The server must report these to the administrator, because users see only
+//! that nothing works.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -12,28 +13,30 @@ use parking_lot::Mutex;
 use rustls::{AlertDescription, Error, PeerIncompatible};
 use tokio::time::Instant;
 
-/// How many are remembered, the newest.
+/// The number of recent failures that are retained.
 const MOST: usize = 50;
-/// For how long.
+/// How long a failure is reported.
 const MEMORY: Duration = Duration::from_secs(7 * 24 * 3600);
-/// For how long a server that sends mail is spared another handshake: senders try again for days, so its mail arrives in time.
+/// How long an incompatible mail server is not offered TLS. Senders retry for days, so the mail
+/// still arrives in time.
 const SPARED: Duration = Duration::from_secs(4 * 3600);
-/// Most of these: more than scanners come from within that time.
+/// The maximum number of incompatible peers. It exceeds the number of scanner addresses expected
+/// within [`INCOMPATIBLE_TTL`].
 const MOST_SPARED: usize = 20_000;
 
-/// What was in the way.
+/// The cause of a failed handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
-    /// The client knows nothing newer than TLS 1.1.
+    /// The client supports nothing newer than TLS 1.1.
     OldVersion,
-    /// There is no way to encrypt that both know.
+    /// The client and server have no cipher suite or other required parameter in common.
     NothingInCommon,
-    /// The client does not take the certificate: it knows the authority not, the name is another, or it has ended.
+    /// The client rejected the certificate because of an unknown CA, a name mismatch or expiry.
     Untrusted,
 }
 
 impl Obstacle {
-    /// In words.
+    /// Returns a description for the administrator.
     pub const fn words(self) -> &'static str {
         match self {
             Self::OldVersion => "it knows only versions of TLS before 1.2",
@@ -42,7 +45,8 @@ impl Obstacle {
         }
     }
 
-    /// `None` for what says nothing of certificates and ciphers, such as a connection that was cut.
+    /// Classifies a handshake error. Returns `None` for errors unrelated to certificates and
+    /// ciphers, such as a closed connection.
     fn of(error: &io::Error) -> Option<Self> {
         let error = error.get_ref()?.downcast_ref::<Error>()?;
         match error {
@@ -65,22 +69,21 @@ impl Obstacle {
     }
 }
 
-/// A client that could not connect.
+/// A failed TLS handshake.
 #[derive(Clone, Copy, Debug)]
 pub struct Misfit {
-    /// Where it came from.
+    /// The client's address.
     pub address: IpAddr,
-    /// What was in the way.
     pub obstacle: Obstacle,
-    /// How long ago it tried last.
+    /// The time since the client's last attempt.
     pub age: Duration,
 }
 
 #[derive(Default)]
 pub(super) struct Misfits {
-    /// The newest, the oldest first; each address once.
+    /// The recent failures, oldest first, with one entry per address.
     told: Mutex<VecDeque<(IpAddr, Obstacle, Instant)>>,
-    /// Those that know no TLS which we know, by network.
+    /// The networks of peers that have no TLS version or cipher suite in common with the server.
     spared: Mutex<HashMap<IpAddr, Instant>>,
 }
 
@@ -111,13 +114,14 @@ impl Misfits {
         spared.insert(network(address), Instant::now());
     }
 
-    /// Whether a handshake with this address failed in the last hours because neither side knows what the other one does.
+    /// Returns whether a handshake with this address failed in the last few hours for lack of
+    /// common TLS parameters.
     pub(super) fn is_spared(&self, address: IpAddr) -> bool {
         let spared = self.spared.lock();
         spared.get(&network(address)).is_some_and(|at| at.elapsed() < SPARED)
     }
 
-    /// Newest first.
+    /// Returns the recent failures, newest first.
     pub(super) fn all(&self) -> Vec<Misfit> {
         let all = self.told.lock();
         let misfits = all.iter().rev().map(|(address, obstacle, at)| Misfit {
@@ -129,7 +133,7 @@ impl Misfits {
     }
 }
 
-/// Who has one address of IPv6 has as many as he likes from the same network.
+/// Reduces an IPv6 address to its /64 prefix, because a client can use any address in its network.
 fn network(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,

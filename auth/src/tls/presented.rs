@@ -1,4 +1,4 @@
-//! What a certificate that clients are shown says of itself.
+//! The details of a server certificate.
 
 use ring::digest;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -6,29 +6,32 @@ use x509_parser::{extensions::GeneralName, prelude::FromDer, prelude::X509Certif
 
 use super::TlsError;
 
-/// The first certificate of a chain.
+/// The details of the leaf certificate of a chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Presented {
-    /// Names that it is good for, `*.example.com` among them.
+    /// The DNS names for which the certificate is valid, including wildcards such as
+    /// `*.example.com`.
     pub names: Vec<String>,
-    /// Who certifies it.
+    /// The issuer name.
     pub issuer: String,
-    /// First and last second, since the Unix epoch.
+    /// The start and end of the validity period, in seconds since the Unix epoch.
     pub valid: (i64, i64),
-    /// SHA-256, as hexadecimal digits.
+    /// The SHA-256 fingerprint in hexadecimal.
     pub fingerprint: String,
-    /// SHA-256 of its key, as DANE names it (RFC 6698 §2.1: selector 1, matching 1).
+    /// The SHA-256 hash of the public key, as used by DANE (RFC 6698 §2.1: selector 1, matching
+    /// type 1).
     pub key: String,
 }
 
-/// Days before the end of a certificate on which administrators are told, first to last.
+/// The numbers of days before expiry at which administrators are notified, earliest first.
 const NOTICE_DAYS: [i64; 3] = [30, 14, 3];
 const DAY: i64 = 86_400;
 
 impl Presented {
-    /// How urgent a new one is at this second: `None` while there is time, else the last number of days that was passed (30, 14 or
-    /// 3), and 0 when it has ended. Notices that come in the first three quarters of its time are left out: who has certificates of
-    /// 90 days renews them 30 days before they end.
+    /// Returns the last notice threshold that has been reached (30, 14 or 3 days), 0 if the
+    /// certificate has expired, or `None` if no notice is due. Thresholds in the first three
+    /// quarters of the lifetime are skipped, because a 90-day certificate is normally renewed 30
+    /// days before it expires.
     pub fn urgency(&self, now: i64) -> Option<u8> {
         let (begin, end) = self.valid;
         if now >= end {
@@ -38,7 +41,7 @@ impl Presented {
         NOTICE_DAYS.into_iter().filter(matters).min().and_then(|days| u8::try_from(days).ok())
     }
 
-    /// What to tell administrators at an urgency: whether it is grave, and what it is.
+    /// Returns whether the expiry notice for this urgency is critical, and its message.
     pub fn notice(&self, urgency: u8, now: i64) -> (bool, String) {
         let days = (self.valid.1 - now).max(0) / DAY;
         let names = self.names.first().map(|name| format!(" for {name}")).unwrap_or_default();
@@ -51,7 +54,7 @@ impl Presented {
         (urgency <= 3, message)
     }
 
-    /// Reads a chain in PEM.
+    /// Parses the leaf certificate of a PEM chain.
     pub fn read(chain_pem: &[u8]) -> Result<Self, TlsError> {
         let wrong = |text: String| TlsError::Pem("certificate", text);
         let first = CertificateDer::pem_slice_iter(chain_pem).next();
@@ -75,7 +78,8 @@ impl Presented {
         })
     }
 
-    /// Whether clients that ask for this host take it (RFC 6125 §6.4: a wildcard stands for one label).
+    /// Returns whether the certificate is valid for this host. A wildcard matches one label
+    /// (RFC 6125 §6.4).
     pub fn is_for(&self, host: &str) -> bool {
         let parent = host.split_once('.').map(|(_, parent)| parent);
         self.names.iter().any(|name| match name.strip_prefix("*.") {

@@ -1,5 +1,5 @@
-//! Questions of a certificate authority: whoever asks for a certificate of a name shows that the name leads to him
-//! (tls-alpn-01, RFC 8737). They come to the port of the pages, and any node can be asked.
+//! ACME tls-alpn-01 challenges (RFC 8737), with which a CA validates control of a name. They arrive
+//! on the HTTPS port of any node.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -8,18 +8,19 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::TlsError;
 
-/// The protocol that only such questions speak.
+/// The ALPN protocol that only ACME validation uses.
 pub(super) const PROTOCOL: &[u8] = b"acme-tls/1";
 
-/// The certificates that answer, by name.
+/// The challenge certificates by host name.
 #[derive(Default)]
 pub(super) struct Questions(HashMap<String, Arc<CertifiedKey>>);
 
 impl Questions {
-    /// From names with a certificate and its key for each, in DER (PKCS #8).
+    /// Builds the map from host names, each with a DER certificate and its PKCS #8 key.
     pub(super) fn new(answers: Vec<(String, Vec<u8>, Vec<u8>)>) -> Result<Self, TlsError> {
         let made = answers.into_iter().map(|(name, certificate, key)| {
-            // whether both belong together cannot be checked: the certificate has a critical extension that is for the authority
+            // The key cannot be checked against the certificate, because the certificate has a
+            // critical extension that is meant for the CA.
             let key =
                 rustls::crypto::ring::sign::any_supported_type(&PrivateKeyDer::Pkcs8(key.into()));
             let key = key.map_err(|error| TlsError::Unusable(error.to_string()))?;
@@ -33,7 +34,7 @@ impl Questions {
         self.0.is_empty()
     }
 
-    /// Whether this is one.
+    /// Returns whether the ClientHello is a tls-alpn-01 validation request.
     pub(super) fn asked(hello: &ClientHello<'_>) -> bool {
         hello.alpn().is_some_and(|mut offered| offered.any(|protocol| protocol == PROTOCOL))
     }

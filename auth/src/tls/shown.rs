@@ -1,4 +1,4 @@
-//! The certificates that clients can be shown, and which of them one gets.
+//! The server certificates, and the selection of one for each client.
 
 use std::{
     fmt,
@@ -15,15 +15,15 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 
 use super::{Presented, TlsError, question::Questions};
 
-/// A chain and its private key, both in PEM.
+/// A certificate chain and its private key, both in PEM.
 pub type PemPair<'a> = (&'a [u8], &'a [u8]);
 
-/// One of them.
+/// A server certificate chain with its key.
 pub(super) struct Shown {
     key: Arc<CertifiedKey>,
-    /// tls-server-end-point channel binding data (RFC 5929 §4.1).
+    /// The tls-server-end-point channel binding data (RFC 5929 §4.1).
     end_point: Vec<u8>,
-    /// What it says of itself, if that can be read.
+    /// The details of the leaf certificate, if it can be parsed.
     presented: Option<Presented>,
 }
 
@@ -47,7 +47,7 @@ impl Shown {
     }
 }
 
-/// All of them, the most wanted first. Never empty.
+/// The server certificates in order of preference. There is always at least one.
 pub(super) struct Certificates {
     first: Shown,
     others: Vec<Shown>,
@@ -63,29 +63,31 @@ impl Certificates {
         std::iter::once(&self.first).chain(&self.others)
     }
 
-    /// The first that a client can use which knows these. rustls leaves only those that go with a cipher suite in common: under
-    /// TLS 1.2 a suite is for one kind of key. Where none fits the handshake fails, and its error says of what.
+    /// Returns the first certificate that supports one of the client's signature schemes. rustls
+    /// passes only the schemes that match a common cipher suite, because a TLS 1.2 suite requires a
+    /// particular key type. If none matches, the handshake fails with an error that gives the
+    /// cause.
     fn choose(&self, schemes: &[SignatureScheme]) -> &Shown {
         let fits = |shown: &&Shown| shown.key.key.choose_scheme(schemes).is_some();
         self.all().find(fits).unwrap_or(&self.first)
     }
 
-    /// Hash of the most wanted one.
+    /// Returns the tls-server-end-point hash of the preferred certificate.
     pub(super) fn end_point(&self) -> Vec<u8> {
         self.first.end_point.clone()
     }
 
-    /// What the most wanted one says of itself.
+    /// Returns the details of the preferred certificate.
     pub(super) fn presented(&self) -> Option<Presented> {
         self.first.presented.clone()
     }
 
-    /// Kinds of their keys, in their order.
+    /// Returns the key types in order of preference.
     pub(super) fn kinds(&self) -> Vec<&'static str> {
         self.all().map(|shown| kind(shown.algorithm())).collect()
     }
 
-    /// All with their chains.
+    /// Returns all keys with their certificate chains.
     pub(super) fn keys(&self) -> Vec<Arc<CertifiedKey>> {
         self.all().map(|shown| shown.key.clone()).collect()
     }
@@ -105,7 +107,7 @@ fn kind(algorithm: SignatureAlgorithm) -> &'static str {
     }
 }
 
-/// Kind of a private key in PEM: `RSA`, `ECDSA` or `Ed25519`.
+/// Returns the type of a private key in PEM: `RSA`, `ECDSA` or `Ed25519`.
 pub fn key_kind(key_pem: &[u8]) -> Result<&'static str, TlsError> {
     let key = PrivateKeyDer::from_pem_slice(key_pem);
     let key = key.map_err(|e| TlsError::Pem("key", e.to_string()))?;
@@ -113,7 +115,7 @@ pub fn key_kind(key_pem: &[u8]) -> Result<&'static str, TlsError> {
     key.map(|key| kind(key.algorithm())).map_err(|e| TlsError::Unusable(e.to_string()))
 }
 
-/// Chooses for one connection, and remembers what.
+/// Selects the certificate for one connection and remembers its channel binding.
 pub(super) struct Chooser {
     certificates: Arc<Certificates>,
     questions: Option<Arc<Questions>>,
@@ -125,7 +127,7 @@ impl Chooser {
         Self { certificates, questions, end_point: OnceLock::new() }
     }
 
-    /// Hash of what the client was shown.
+    /// Returns the tls-server-end-point hash of the certificate that the client received.
     pub(super) fn end_point(&self) -> Option<Vec<u8>> {
         self.end_point.get().cloned()
     }
@@ -150,9 +152,10 @@ impl ResolvesServerCert for Chooser {
     }
 }
 
-/// RFC 5929 §4.1: the hash of the signature algorithm, SHA-256 in place of MD5 and SHA-1.
+/// Hashes a certificate with the hash function of its signature algorithm, using SHA-256 in place
+/// of MD5 and SHA-1 (RFC 5929 §4.1).
 fn end_point(certificate: &CertificateDer<'_>) -> Vec<u8> {
-    // OIDs of the signature algorithms that hash with SHA-384 and SHA-512, as they stand in DER.
+    // These are the DER-encoded OIDs of the signature algorithms that use SHA-384 and SHA-512.
     const SHA384: [&[u8]; 2] = [
         b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0c",
         b"\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x03",
@@ -173,7 +176,7 @@ fn end_point(certificate: &CertificateDer<'_>) -> Vec<u8> {
     digest::digest(algorithm, der).as_ref().to_vec()
 }
 
-/// The OID (with tag and length) of the outer signatureAlgorithm (RFC 5280 §4.1.1.2).
+/// Returns the OID, with tag and length, of the outer signatureAlgorithm (RFC 5280 §4.1.1.2).
 fn signature_algorithm(der: &[u8]) -> Option<&[u8]> {
     let (certificate, _) = element(der)?;
     let (_, rest) = element(certificate)?;
@@ -183,7 +186,7 @@ fn signature_algorithm(der: &[u8]) -> Option<&[u8]> {
     algorithm.get(..header + content.len())
 }
 
-/// Content of the first DER element, and what follows it.
+/// Returns the content of the first DER element and the remaining bytes.
 fn element(der: &[u8]) -> Option<(&[u8], &[u8])> {
     let first = *der.get(1)?;
     let (length, header) = if first < 0x80 {

@@ -1,4 +1,4 @@
-//! Handshakes with clients of all ages.
+//! Tests of handshakes with modern and legacy clients.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -25,7 +25,7 @@ fn pem((chain, key): &(String, String)) -> PemPair<'_> {
     (chain.as_bytes(), key.as_bytes())
 }
 
-/// What a client knows, and the protocols that it names.
+/// A client's TLS version, cipher suites and ALPN protocols.
 struct Knows {
     version: &'static SupportedProtocolVersion,
     suites: fn(CipherSuite) -> bool,
@@ -34,7 +34,8 @@ struct Knows {
 
 const MODERN: Knows = Knows { version: &TLS13, suites: |_| true, alpn: &[] };
 
-/// A handshake as clients of mail do it: the two ends, or what the server says. The client trusts all our certificates.
+/// Performs a handshake as a mail client that trusts all server certificates. Returns the server's
+/// session information, the certificate that the client received and the client's exporter value.
 async fn connect(tls: &ServerTls, knows: &Knows) -> std::io::Result<(TlsFacts, Vec<u8>, Vec<u8>)> {
     let mut roots = RootCertStore::empty();
     for leaf in tls.0.certificates.read().leaves() {
@@ -132,7 +133,7 @@ async fn each_client_gets_the_first_certificate_that_it_can_use_and_is_bound_to_
             assert_eq!(facts.end_point, Some(hash(&shown)));
         }
     }
-    // the other way round nothing works, and it is remembered who could not
+    // Without an RSA certificate, the handshake fails and the failure is recorded.
     let tls = ServerTls::with(pem(&ecdsa), &[]).unwrap();
     assert!(tls.misfits().is_empty());
     for _ in 0..2 {

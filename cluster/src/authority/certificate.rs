@@ -1,4 +1,4 @@
-//! What is in certificates, and what they say about themselves.
+//! Builds and inspects CA and node certificates.
 
 use std::time::Duration;
 
@@ -13,20 +13,19 @@ use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude
 use super::{AuthorityError, CLOCK_SLACK, sha256};
 use crate::{NodeId, Timestamp};
 
-/// Of a certificate's life, the last part in which it is renewed: a third.
+/// A certificate is renewed in the last third of its lifetime.
 const RENEWAL_PART: i64 = 3;
-/// Longest name of a cluster in a certificate (RFC 5280 ub-common-name).
+/// The maximum length of the cluster name in a certificate (RFC 5280 ub-common-name).
 const MAX_COMMON_NAME: usize = 64;
 
-/// What the number of a node follows in its certificate.
+/// The prefix of the node id in a certificate's subject alternative name.
 const URL: &str = "urn:posthouse:node:";
 
-/// The name of a node in its certificate.
 fn url_of(node: NodeId) -> String {
     format!("{URL}{}", node.0)
 }
 
-/// The self-signed certificate of an authority.
+/// Builds a self-signed CA certificate.
 pub(super) fn authority(
     cluster: &str,
     key: &KeyPair,
@@ -37,7 +36,7 @@ pub(super) fn authority(
     let mut params = dated(now, validity)?;
     params.distinguished_name.push(DnType::OrganizationName, "Posthouse cluster");
     params.distinguished_name.push(DnType::CommonName, name);
-    // two authorities of one cluster, as during a rotation, must not have the same name
+    // Two CAs of one cluster, as during a rotation, must have different subject names.
     let serial = sha256(key.public_key_raw());
     params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 5]), hex(serial.get(..8)));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -45,7 +44,7 @@ pub(super) fn authority(
     Ok(params.self_signed(key)?.der().to_vec())
 }
 
-/// A certificate for a node.
+/// Issues a node certificate.
 pub(super) fn node(
     authority: &[u8],
     authority_key: &KeyPair,
@@ -93,47 +92,49 @@ fn hex(bytes: Option<&[u8]>) -> String {
     bytes.unwrap_or_default().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The public key (SubjectPublicKeyInfo, DER) of a certificate.
+/// Returns the public key (SubjectPublicKeyInfo, DER) of a certificate.
 pub(super) fn public_key(certificate: &[u8]) -> Option<Vec<u8>> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     Some(certificate.public_key().raw.to_vec())
 }
 
-/// From and until when a certificate is good, in seconds since the Unix epoch.
+/// Returns the start and end of a certificate's validity, in seconds since the Unix epoch.
 pub(super) fn validity(certificate: &[u8]) -> Option<(i64, i64)> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let validity = certificate.validity();
     Some((validity.not_before.timestamp(), validity.not_after.timestamp()))
 }
 
-/// The number of the node that a certificate names, and its public key.
+/// Returns the node id and the public key in a certificate.
 pub(super) fn node_of(certificate: &[u8]) -> Option<(NodeId, Vec<u8>)> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let names = certificate.subject_alternative_name().ok()??;
     let [GeneralName::URI(url)] = names.value.general_names.as_slice() else { return None };
     let number: u64 = url.strip_prefix(URL)?.parse().ok()?;
-    // only one way of writing a number is ours
+    // Only the canonical spelling of the id is accepted.
     let node = (url_of(NodeId(number)) == *url).then_some(NodeId(number))?;
     Some((node, certificate.public_key().raw.to_vec()))
 }
 
-/// Whether a certificate (DER) names this authority (DER) as its issuer; each authority has a name of its
-/// own. For choosing and showing, not for trusting.
+/// Returns whether a certificate (DER) names this CA (DER) as its issuer. Each CA has a unique
+/// name. The signature is not verified, so the result is only for selection and display.
 pub fn issued_by(certificate: &[u8], authority: &[u8]) -> bool {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return false };
     let Ok((_, authority)) = X509Certificate::from_der(authority) else { return false };
     certificate.issuer().as_raw() == authority.subject().as_raw()
 }
 
-/// How long a certificate (DER) is still good; zero when it is not, or not readable.
+/// Returns the remaining validity of a certificate (DER), or zero if it has expired or cannot be
+/// parsed.
 pub fn time_left(certificate: &[u8], now: Timestamp) -> Duration {
     let Some((_, end)) = validity(certificate) else { return Duration::ZERO };
     let left = end.saturating_sub(now.seconds() as i64);
     Duration::from_secs(u64::try_from(left).unwrap_or(0))
 }
 
-/// Whether a certificate (DER) should be renewed: a third of its life or less is left, or it is not valid yet. The
-/// latter is one that was made while the clock was ahead: nobody would take it until then.
+/// Returns whether a certificate (DER) should be renewed: at most a third of its lifetime remains,
+/// or it is not valid yet. The latter happens if it was issued while the clock was ahead; peers
+/// would reject it until its start date.
 pub fn renewal_due(certificate: &[u8], now: Timestamp) -> bool {
     let Some((start, end)) = validity(certificate) else { return true };
     if start > now.seconds() as i64 {

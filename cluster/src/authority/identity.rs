@@ -1,4 +1,4 @@
-//! Who showed a certificate: the one check that both ends of every link use.
+//! Verifies node certificates. Both ends of every link use this check.
 
 use rustls::{
     RootCertStore,
@@ -10,16 +10,15 @@ use rustls::{
 use super::{certificate, public_key_hash};
 use crate::{NodeId, Timestamp};
 
-/// Whom a certificate is for.
+/// The subject of a node certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identified {
-    /// The number in it.
     pub(crate) node: NodeId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the certificate's public key.
     pub(crate) key: [u8; 32],
 }
 
-/// What is wrong with a certificate.
+/// The reason why a node certificate is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
     #[error(
@@ -38,13 +37,13 @@ pub(crate) enum Problem {
     NotYet { days: u64 },
 }
 
-/// Days of a difference in seconds, at least 1.
+/// Converts seconds to days, rounding up to at least 1.
 fn days(seconds: i64) -> u64 {
     (seconds.max(0) as u64).div_ceil(24 * 3600).max(1)
 }
 
-/// Checks that a certificate is of one of the authorities and valid now, and tells whom it is for. The key
-/// must still be compared with the pinned one.
+/// Checks that a certificate was issued by one of the CAs and is valid now, and returns its
+/// subject. The caller must still compare the key with the pinned one.
 pub(crate) fn identify(
     end_entity: &CertificateDer<'_>,
     authorities: &RootCertStore,

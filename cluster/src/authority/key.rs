@@ -21,7 +21,7 @@ impl std::fmt::Debug for NodeKey {
 }
 
 impl NodeKey {
-    /// Makes a new key.
+    /// Generates a new key.
     pub fn generate() -> Result<Self, AuthorityError> {
         let pair = KeyPair::generate_for(&rcgen::PKCS_ED25519)?;
         Ok(Self {
@@ -30,28 +30,28 @@ impl NodeKey {
         })
     }
 
-    /// The private key (PKCS#8, DER).
+    /// Returns the private key (PKCS#8, DER).
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         self.pkcs8.clone()
     }
 
-    /// Reads what [`Self::to_bytes`] gave.
+    /// Parses the output of [`Self::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, AuthorityError> {
         let public = pair(bytes)?.subject_public_key_info();
         Ok(Self { pkcs8: Zeroizing::new(bytes.to_vec()), public })
     }
 
-    /// The public key (SubjectPublicKeyInfo, DER).
+    /// Returns the public key (SubjectPublicKeyInfo, DER).
     pub fn public_key(&self) -> &[u8] {
         &self.public
     }
 
-    /// SHA-256 of the public key: what the directory pins.
+    /// Returns the SHA-256 of the public key. The directory pins this hash.
     pub fn public_key_hash(&self) -> [u8; 32] {
         public_key_hash(&self.public)
     }
 
-    /// Signs with the key (Ed25519).
+    /// Signs `message` with Ed25519.
     pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, AuthorityError> {
         use rcgen::SigningKey;
         Ok(pair(&self.pkcs8)?.sign(message)?)
@@ -63,8 +63,8 @@ pub(super) fn pair(pkcs8: &[u8]) -> Result<KeyPair, AuthorityError> {
         .map_err(|_| AuthorityError::Unreadable("not an Ed25519 key"))
 }
 
-/// Whether `signature` over `message` was made with the private half of a public key (SubjectPublicKeyInfo, DER,
-/// Ed25519).
+/// Returns whether `signature` over `message` is valid for an Ed25519 public key
+/// (SubjectPublicKeyInfo, DER).
 pub(crate) fn verify(public_key: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let Ok(public) = SubjectPublicKeyInfo::from_der(public_key) else { return false };
     let raw = public.algorithm() == &rcgen::PKCS_ED25519;

@@ -1,4 +1,5 @@
-//! The smallest executor: one future on the calling thread, which sleeps until it is woken.
+//! A minimal executor that polls one future on the calling thread, and parks the thread between
+//! wake-ups.
 
 use std::{
     sync::Arc,

@@ -1,5 +1,6 @@
-//! Randomness that a simulation can seed where no [`Environment`](super::Environment) is handed in: a simulated node lends its
-//! sequence to the thread while it runs; everywhere else it is the thread's own generator.
+//! A seedable random generator for code that has no [`Environment`](super::Environment). A
+//! simulated node installs its generator in the thread while it runs; otherwise the thread's
+//! default generator is used.
 
 use std::{cell::RefCell, convert::Infallible};
 
@@ -10,13 +11,14 @@ thread_local! {
     static SEEDED: RefCell<Option<ChaCha12Rng>> = const { RefCell::new(None) };
 }
 
-/// Exchanges the sequence that this thread's consensus draws from.
+/// Swaps `random` with the generator that Raft uses on this thread.
 #[cfg(any(test, feature = "simulation"))]
 pub(crate) fn exchange_random(random: &mut Option<ChaCha12Rng>) {
     SEEDED.with_borrow_mut(|seeded| std::mem::swap(seeded, random));
 }
 
-/// What is drawn from the thread.
+/// Draws from the thread's seeded generator if one is installed, and from the default generator
+/// otherwise.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Source;
 

@@ -1,4 +1,4 @@
-//! The real environment: this machine.
+//! The environment backed by the operating system.
 
 use std::{
     fs,
@@ -86,7 +86,8 @@ impl File for SystemFile {
     }
 }
 
-/// Reserves blocks behind the end of the file; false where the file system cannot.
+/// Preallocates blocks after the end of the file. Returns `false` if the file system does not
+/// support that.
 fn reserve(file: &fs::File, from: u64, len: u64) -> io::Result<bool> {
     use nix::{errno::Errno, fcntl};
     let (Ok(from), Ok(len)) = (from.try_into(), len.try_into()) else { return Ok(false) };

@@ -1,4 +1,4 @@
-//! When a group's state machine is made durable and the log behind it is let go.
+//! Decides when a group's state machine is checkpointed and its log is purged.
 
 use std::{
     pin::pin,
@@ -12,27 +12,26 @@ use openraft::{async_runtime::WatchReceiver, errors::Fatal};
 use super::{Group, Inner, ProposeError};
 use crate::raft::{LogId, Raft, Types};
 
-/// Entries after which a checkpoint is due.
+/// The number of entries after which a checkpoint is due.
 const ENTRIES: u64 = 10_000;
-/// Bytes of commands after which a checkpoint is due. Bounds what a restart replays.
+/// The command bytes after which a checkpoint is due. This bounds the replay after a restart.
 const BYTES: u64 = 16 << 20;
-/// Age of the oldest entry after which a checkpoint is due, so that a quiet group does not keep old
-/// segments of the log from being used again.
+/// The age of the oldest entry at which a checkpoint is due, so that an idle group does not prevent
+/// old log segments from being reused.
 const AGE: Duration = Duration::from_secs(30);
-/// Entries behind a checkpoint that a group with several members keeps at most.
+/// The maximum number of checkpointed entries that a group with several members retains.
 const KEEP: u64 = 50_000;
-/// For how long the log may hold more than it should because a member is behind.
+/// How long a lagging member may keep the log from being purged.
 const HELD_UP: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
-/// How often that is looked at.
+/// How often the checkpoint conditions are checked.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// How long a checkpoint may take.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn position(log_id: Option<&LogId>) -> u64 {
     log_id.map_or(0, |log_id| log_id.index + 1)
 }
 
-/// Makes what is applied now durable, then purges the log behind it.
+/// Makes the applied state durable, then purges the log up to it.
 pub(crate) async fn run(group: &Arc<Inner>) -> Result<(), ProposeError> {
     let handle = Group { inner: group.clone() };
     let fatal = |fatal: Fatal<Types>| handle.fatal(&fatal);
@@ -40,8 +39,8 @@ pub(crate) async fn run(group: &Arc<Inner>) -> Result<(), ProposeError> {
     let mut metrics = raft.metrics();
     let target = position(metrics.borrow_watched().last_applied.as_ref());
     let deadline = group.env.clock.monotonic() + TIMEOUT;
-    // the checkpoint that was there when one was asked for: a build that was under way then does not
-    // count, and the question was not heard
+    // `requested_at` is the checkpoint that was current when a new one was requested. A build that
+    // was already running then does not count, and Raft ignored the request.
     let (mut asked, mut purge) = (None, None);
     loop {
         let now = metrics.borrow_watched().clone();
@@ -49,7 +48,7 @@ pub(crate) async fn run(group: &Arc<Inner>) -> Result<(), ProposeError> {
         let reached = position(now.snapshot.as_ref());
         if reached >= target {
             let upto = *purge.get_or_insert_with(|| purge_before(group).min(target));
-            // a leader's purge waits for members that are behind: that is nobody's business here
+            // A leader's purge waits for lagging members, so this function does not wait for it.
             if position(now.purged.as_ref()) >= upto || !alone(group) {
                 return purge_log(&raft, upto).await.map_err(fatal);
             }
@@ -77,15 +76,16 @@ async fn purge_log(raft: &Raft, before: u64) -> Result<(), Fatal<Types>> {
     }
 }
 
-/// Whether there is nobody who could need the log.
+/// Returns whether the group has no other member that could need the log.
 pub(crate) fn alone(group: &Inner) -> bool {
     let raft = group.raft();
     let members = raft.server_metrics().borrow_watched().membership_config.clone();
     members.nodes().count() <= 1
 }
 
-/// Index before which the log may go. What is kept lets a member that was away for minutes catch up
-/// without a copy of everything; the log's segments bound it for all groups together.
+/// Returns the index before which the log may be purged. The retained entries let a member that was
+/// down for minutes catch up without a snapshot. The number of log segments bounds the retention of
+/// all groups together.
 fn purge_before(group: &Inner) -> u64 {
     if alone(group) || group.engine.pinning().contains(&group.spec.id) || group.engine.is_full() {
         return u64::MAX;
@@ -93,7 +93,7 @@ fn purge_before(group: &Inner) -> u64 {
     group.applied.borrow().next.saturating_sub(KEEP)
 }
 
-/// Checkpoints `group` whenever one is due, until it stops.
+/// Spawns a task that checkpoints `group` whenever a checkpoint is due, until the group stops.
 pub(crate) fn watch(group: &Group) {
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
     env.spawner.spawn("checkpoint", Box::pin(watch_loop(weak)));

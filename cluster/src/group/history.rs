@@ -1,8 +1,9 @@
-//! Whether a leader goes on from what is applied here.
+//! Detects that a leader's log has diverged from the locally applied entries.
 //!
-//! A majority never takes back what it has committed, so openraft takes what a member has committed for equal to the leader's
-//! without looking. An administrator can take it back: who was forced to go on alone may have had less than another member
-//! ([`crate::Node::force_members`]). That member has to begin anew, or it would differ for good.
+//! A quorum never reverts a committed entry, so openraft assumes that a member's committed entries
+//! equal the leader's. An administrator can break that assumption: a node that was forced to become
+//! the only member may have had fewer entries than another member ([`crate::Node::force_members`]).
+//! That member must be rebuilt, or it would differ permanently.
 
 use openraft::{entry::RaftEntry, raft::AppendEntriesRequest};
 use parking_lot::Mutex;
@@ -25,22 +26,23 @@ pub(super) fn is_diverged(error: &LinkError) -> bool {
     matches!(error, LinkError::Refused(_, code) if code == DIVERGED_CODE)
 }
 
-/// What is known of the leaders' histories.
+/// The result of comparing the local log with the logs of leaders.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// Vote of the last leader that is known to have everything that was committed here.
+    /// The vote of the last leader that is known to have every locally committed entry.
     shared: Mutex<Option<Vote>>,
     other: std::sync::atomic::AtomicBool,
 }
 
 impl Group {
-    /// Whether a leader was met that has other entries than those that are applied here. Nothing is applied any more; the group has
-    /// to be forgotten ([`crate::Node::forget_group`]) and started again without its state.
+    /// Returns whether a leader had entries that differ from the locally applied ones. No more
+    /// entries are applied; the group must be removed ([`crate::Node::forget_group`]) and restarted
+    /// without its state.
     pub fn has_other_history(&self) -> bool {
         self.inner.history.other.load(std::sync::atomic::Ordering::SeqCst)
     }
 
-    /// Refuses what does not go on from what is committed here.
+    /// Rejects a request whose entries conflict with the locally committed ones.
     pub(super) async fn compare(
         &self,
         raft: &Raft,
@@ -53,7 +55,7 @@ impl Group {
         if *history.shared.lock() == Some(vote) {
             return Ok(());
         }
-        // an earlier leader may not know what was committed since; it is refused for its term
+        // A stale leader may lack entries that were committed later. Raft rejects it for its term.
         let known = raft.with_raft_state(move |state| {
             state.local_committed().copied().filter(|_| vote >= *state.vote_ref())
         });
@@ -62,7 +64,7 @@ impl Group {
         };
         let sent = request.prev_log_id.into_iter();
         let sent = sent.chain(request.entries.iter().map(RaftEntry::log_id));
-        // entries that are equal have equal ones before them: the last one tells
+        // Matching entries have matching predecessors, so comparing the last one is sufficient.
         let Some(last) = sent.take_while(|id| id.index <= committed.index).last() else {
             return Ok(());
         };
@@ -83,7 +85,8 @@ impl Group {
         Ok(())
     }
 
-    /// On the leader: a learner begins anew, and what it had counts no more. A voter cannot: its vote stands for what it had.
+    /// On the leader, allows a rebuilt learner's log to move backwards. A voter's log must not,
+    /// because its vote vouches for the entries that it had.
     pub(super) async fn begins_anew(&self, node: NodeId) {
         if self.members().learners.contains(&node) {
             let _ = self.inner.raft().trigger().allow_next_revert(&node.0, true).await;

@@ -1,4 +1,4 @@
-//! Who is in a group: changes, by its leader.
+//! Membership changes and leadership transfer, performed by a group's leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +12,20 @@ use openraft::{
 use super::{Group, ProposeError, remote};
 use crate::{NodeId, raft::Types};
 
-/// Why the members did not change.
+/// An error from a membership change or a leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberError {
-    /// Another node leads, or nobody does. Try there.
+    /// This node is not the leader. Retry on the leader.
     #[error("this node does not lead the group")]
     NotLeader {
-        /// The leader, where known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// Another change is under way. Try again later.
+    /// Another change is in progress. Retry later.
     #[error("another change of the members is under way")]
     InProgress,
-    /// No majority answered in time: the change may or may not take effect. Look and try again.
+    /// No quorum responded in time, so the change may still take effect. Check the membership and
+    /// retry.
     #[error("the group has no majority at the moment")]
     Unavailable,
     /// The node must be a learner (or voter) first.
@@ -33,10 +34,10 @@ pub enum MemberError {
     /// Only voters can lead.
     #[error("{0} is no voter of the group")]
     NoVoter(NodeId),
-    /// A group needs a voter.
+    /// The change would leave the group without a voter.
     #[error("a group needs at least one voter")]
     LastVoter,
-    /// The node did not take over in time. Somebody leads or will.
+    /// The target did not become leader in time. Some node is or will be the leader.
     #[error("{0} did not take over the leadership in time")]
     NotTaken(NodeId),
     /// The disk of this node failed or is full.
@@ -63,8 +64,8 @@ impl From<ProposeError> for MemberError {
 type Change = ChangeMembers<u64, BasicNode>;
 
 impl Group {
-    /// Makes `node` a learner: it gets the log from now on and has no vote. Nothing happens if it is a
-    /// member already. The group must have been started there (without `bootstrap`).
+    /// Adds `node` as a learner, which receives the log but does not vote. Does nothing if it is
+    /// already a member. The group must have been started on `node` without `bootstrap`.
     pub async fn add_learner(&self, node: NodeId) -> Result<(), MemberError> {
         if self.must_lead()?.contains(node) {
             return Ok(());
@@ -72,8 +73,8 @@ impl Group {
         self.change(ChangeMembers::AddNodes(BTreeMap::from([(node.0, BasicNode::new(""))]))).await
     }
 
-    /// Makes exactly these nodes the voters; all must be members. Who voted until now stays a
-    /// learner. A leader that is not among them hands the leadership over.
+    /// Replaces the set of voters. All new voters must be members, and former voters become
+    /// learners. A leader that is not among the new voters transfers leadership.
     pub async fn set_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), MemberError> {
         let members = self.must_lead()?;
         if voters.is_empty() {
@@ -85,7 +86,7 @@ impl Group {
         let me = self.inner.node;
         if members.voters.contains(&me) && !voters.contains(&me) {
             if members.voters.is_disjoint(&voters) {
-                // only a voter can take over: for a moment the old and the new ones vote
+                // Only a voter can become leader, so the old and new voters both vote temporarily.
                 let both = members.voters.union(&voters).map(|node| node.0).collect();
                 self.change(ChangeMembers::ReplaceAllVoters(both)).await?;
             }
@@ -95,7 +96,7 @@ impl Group {
             .await
     }
 
-    /// Takes `node` out of the group, whatever it is. Nothing happens if it is no member.
+    /// Removes a voter or learner from the group. Does nothing if `node` is not a member.
     pub async fn remove_member(&self, node: NodeId) -> Result<(), MemberError> {
         let members = self.must_lead()?;
         if !members.contains(node) {
@@ -109,8 +110,9 @@ impl Group {
         self.change(ChangeMembers::RemoveNodes(BTreeSet::from([node.0]))).await
     }
 
-    /// Entry and wanted voters of a change that is half way: until its end a majority of the old voters is needed, too, and the
-    /// loss of one of them can stop the group.
+    /// Returns the entry index and the target voters if the group is in joint consensus. Until the
+    /// change completes, a quorum of the old voters is also required, and losing one of them can
+    /// stall the group.
     pub(crate) fn half_way(&self) -> Option<(u64, BTreeSet<u64>)> {
         let raft = self.inner.raft();
         let metrics = raft.metrics();
@@ -121,8 +123,9 @@ impl Group {
         }
     }
 
-    /// Brings a change of the voters to its end whose leader was lost, or had no time left, half way. `seen`: what
-    /// [`Self::half_way`] said before; what is newer may still be worked on.
+    /// Completes a change of voters whose leader failed or timed out during joint consensus.
+    /// `previous` is the preceding result of [`Self::joint_change`]; a newer change may still be in
+    /// progress.
     pub(crate) async fn finish_change(&self, seen: Option<&(u64, BTreeSet<u64>)>) {
         let Some(change) = self.half_way().filter(|change| Some(change) == seen) else { return };
         if !self.inner.raft().is_leader() {
@@ -147,7 +150,8 @@ impl Group {
         Err(MemberError::NotLeader { leader: self.leader() })
     }
 
-    /// Before this node stops being a voter another one leads, and does the rest.
+    /// Transfers leadership before this node loses its vote. The new leader must complete the
+    /// change.
     async fn hand_over_among(&self, among: &BTreeSet<NodeId>) -> Result<(), MemberError> {
         let Some(to) = self.most_caught_up(among) else { return Err(MemberError::Unavailable) };
         self.transfer(to).await?;
@@ -157,7 +161,7 @@ impl Group {
     fn change(&self, change: Change) -> BoxFuture<'_, Result<(), MemberError>> {
         Box::pin(async move {
             let raft = self.inner.raft();
-            // those who lose their vote stay learners; a removed learner goes
+            // Former voters are retained as learners; a removed learner leaves the group.
             let changed = self.in_time(raft.change_membership(change, true)).await?;
             match changed {
                 Ok(done) => {
@@ -169,7 +173,8 @@ impl Group {
         })
     }
 
-    /// Waits until what this node says of the members is not older than entry `index`: the next change looks at it.
+    /// Waits until this node's reported membership includes entry `index`, because the next change
+    /// reads it.
     async fn seen(&self, index: u64) {
         let mut metrics = self.inner.raft().metrics();
         let patience = self.inner.timing.read().failover();
@@ -196,13 +201,14 @@ impl Group {
             ChangeMembershipError::LearnerNotFound(missing) => {
                 MemberError::NoMember(NodeId(missing.node_id))
             }
-            // not from what is asked for here; the next try begins with another look
+            // The requests made here do not cause these errors. A retry reads the membership again.
             ChangeMembershipError::UnsupportedMembershipTransition(_)
             | ChangeMembershipError::NodeMetadataChanged(_) => MemberError::InProgress,
         }
     }
 
-    /// The voter among `nodes`, this one left out, that has most of the log and answers.
+    /// Returns the responsive voter among `nodes`, other than this node, with the longest matching
+    /// log.
     pub(crate) fn most_caught_up(&self, nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
         let lease = self.inner.timing.read().lease();
         let fit = self.status().members.into_iter().filter(|member| {
@@ -214,8 +220,9 @@ impl Group {
         fit.max_by_key(|member| member.matched).map(|member| member.node)
     }
 
-    /// Hands the leadership to `to`, which must be a voter, and returns once it leads. What was
-    /// accepted before is answered; what comes meanwhile is refused with [`ProposeError::NotLeader`].
+    /// Transfers leadership to the voter `to`, and returns once it is the leader. Proposals that
+    /// were already accepted complete; those that arrive during the transfer fail with
+    /// [`ProposeError::NotLeader`].
     pub fn transfer(&self, to: NodeId) -> BoxFuture<'_, Result<(), MemberError>> {
         Box::pin(async move {
             let members = self.must_lead()?;
@@ -225,7 +232,8 @@ impl Group {
             if !members.voters.contains(&to) {
                 return Err(MemberError::NoVoter(to));
             }
-            // a leader that has begun to hand over accepts nothing more: not for somebody who does not take it
+            // A leader rejects proposals once a transfer has begun, so first check that the target
+            // will accept it.
             if !remote::takes_over(self, to).await {
                 return Err(MemberError::NotTaken(to));
             }
@@ -238,7 +246,8 @@ impl Group {
         let raft = inner.raft();
         let mut metrics = raft.server_metrics();
         let term = raft.metrics().borrow_watched().current_term;
-        // before anybody can vote for the other: what is read here from now on may be old
+        // The lease is invalidated before any member can vote for the target, because local reads
+        // may be stale from then on.
         inner.yielded.store(term, std::sync::atomic::Ordering::SeqCst);
         raft.trigger().transfer_leader(to.0).await.map_err(|fatal| self.fatal(&fatal))?;
         let taken = async {

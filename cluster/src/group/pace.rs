@@ -1,7 +1,8 @@
-//! Timings that follow the round trip between a group's voters, and what else a group looks at now and then.
+//! Adapts a group's timings to the round-trip time between its voters, and runs its other periodic
+//! maintenance.
 //!
-//! The consensus layer takes its timings once, so it is started anew when the class changes: the leader
-//! hands over before.
+//! Raft reads its timings only at start-up, so it is restarted when the timing class changes. A
+//! leader transfers leadership first.
 
 use std::{
     collections::BTreeSet,
@@ -18,11 +19,11 @@ use crate::{
     raft::{self, LogId, timing::Timing},
 };
 
-/// How often the round trip is looked at.
+/// How often the round-trip time is checked.
 const LOOK: Duration = Duration::from_millis(if cfg!(test) { 400 } else { 5000 });
 
-/// The slowest round trip to any of `voters` that answers, `None` if none is known; to anybody if there are
-/// no voters yet.
+/// Returns the longest round-trip time to a reachable voter, or to any reachable peer if `voters`
+/// is empty. Returns `None` if none has been measured.
 pub(crate) fn round_trip(network: &dyn Network, voters: &BTreeSet<NodeId>) -> Option<Duration> {
     let peers = network.peers().into_iter();
     let answering =
@@ -30,7 +31,7 @@ pub(crate) fn round_trip(network: &dyn Network, voters: &BTreeSet<NodeId>) -> Op
     answering.filter_map(|peer| peer.round_trip).max()
 }
 
-/// Changes the group's timings when the round trip has changed, until the group ends.
+/// Spawns the task that adapts the timings and runs periodic maintenance until the group stops.
 pub(crate) fn follow_round_trips(group: &Group) {
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
     env.spawner.spawn("group-pace", Box::pin(follow_loop(weak)));
@@ -46,7 +47,8 @@ async fn follow_loop(weak: Weak<Inner>) {
         let group = Group { inner };
         let next = group.fitting();
         if let Some(timing) = next
-            // only when it stays so: long times after a line was dark for a moment would let the next death of a leader cost seconds
+            // Two consecutive checks must agree. Otherwise a brief network outage would select long
+            // timeouts, and the next failover would take seconds.
             && next == before
             && let Err(reason) = group.retime(timing).await
         {
@@ -64,7 +66,7 @@ async fn follow_loop(weak: Weak<Inner>) {
 }
 
 impl Group {
-    /// Other timings that fit better, if so.
+    /// Returns the timings for the measured round-trip time if they differ from the current ones.
     fn fitting(&self) -> Option<Timing> {
         let inner = &self.inner;
         let voters = self.members().voters;
@@ -76,13 +78,14 @@ impl Group {
         Some(now.next(measured)).filter(|next| *next != now)
     }
 
-    /// Goes on with other timings.
+    /// Restarts Raft with new timings.
     pub(crate) async fn retime(&self, timing: Timing) -> Result<(), String> {
         let inner = &self.inner;
         let old = inner.raft();
         if old.is_leader() {
             let voters = self.members().voters;
-            // whoever nobody answers in time leads nobody either: the others elect
+            // If no voter responds in time, this node is not an effective leader, and the others
+            // hold an election.
             if let Some(to) = self.most_caught_up(&voters)
                 && let Err(error) = self.transfer(to).await
             {
@@ -96,7 +99,7 @@ impl Group {
         Ok(())
     }
 
-    /// Starts the consensus layer anew, with the log purged up to `purge`.
+    /// Restarts Raft, and purges the log up to `purge` while it is stopped.
     async fn restart(&self, timing: Timing, purge: Option<LogId>) -> Result<(), String> {
         let inner = &self.inner;
         let old = inner.raft();
@@ -122,9 +125,9 @@ impl Group {
     }
 }
 
-/// Lets a log go that only waits for members that are far behind: they get a copy. The consensus layer
-/// of a leader purges nothing that it might still send to anybody, so another one leads from now on,
-/// or this one begins anew if there is no other voter.
+/// Allows the log to be purged although members lag far behind; they will receive a snapshot. An
+/// openraft leader does not purge entries that it might still send, so this node transfers
+/// leadership or, if it is the only voter, restarts Raft.
 pub(crate) async fn release(group: &Group) {
     let raft = group.inner.raft();
     let voters = group.members().voters;

@@ -1,4 +1,4 @@
-//! How a group reaches its peers.
+//! The openraft network adapter, through which a group reaches its peers.
 
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
@@ -26,21 +26,21 @@ use crate::{
     },
 };
 
-/// How long a member may take to write entries. Asking again makes a slow disk slower; that a
-/// connection is broken is known before.
+/// How long a member may take to write entries. Retrying earlier would add load to a slow disk, and
+/// a broken connection is detected sooner anyway.
 const WRITTEN: Duration = Duration::from_secs(2);
 
-/// The peers of one group.
+/// Creates the clients for one group's peers.
 #[derive(Clone)]
 pub(crate) struct Peers {
     pub network: Arc<dyn Network>,
     pub group: GroupId,
     pub copies: Copies,
-    /// Where the group itself is found.
+    /// The registry in which the group itself is looked up.
     pub home: Neighbours,
 }
 
-/// One peer.
+/// The client for one peer.
 pub(crate) struct Peer {
     peers: Peers,
     to: NodeId,
@@ -56,11 +56,11 @@ impl RaftNetworkFactory<Types> for Peers {
 
 fn no_answer(error: LinkError) -> RPCError<Types> {
     match error {
-        // asked again after a pause
+        // openraft retries after a backoff.
         LinkError::Unreachable(..) | LinkError::Refused(..) => {
             RPCError::Unreachable(Unreachable::from_string(error))
         }
-        // asked again at once
+        // openraft retries immediately.
         LinkError::Lost(..) => RPCError::Network(NetworkError::from_string(error)),
     }
 }
@@ -129,7 +129,8 @@ impl RaftNetworkV2<Types> for Peer {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        // what is sent is at least as new: it is taken that the log goes on from this
+        // The snapshot that is sent is at least as new as this one, because openraft resumes
+        // replication from this position.
         snapshot: openraft::alias::SnapshotOf<Types, SnapshotData>,
         cancel: impl Future<Output = ReplicationClosed> + openraft::OptionalSend + 'static,
         _: RPCOption,

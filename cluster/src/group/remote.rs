@@ -1,7 +1,7 @@
-//! Proposals and reads for a group that another node leads.
+//! Forwards proposals and read barriers to a leader on another node.
 //!
-//! A question is: version (1), kind (1), group (8), and the command of a proposal. An answer is: kind
-//! (1), then what belongs to it. All numbers little-endian.
+//! A request consists of the version (1 byte), kind (1), group (8) and, for a proposal, the
+//! command. A response consists of the kind (1) and its fields. All numbers are little-endian.
 
 use std::{pin::pin, sync::atomic::Ordering, time::Duration};
 
@@ -15,11 +15,11 @@ use crate::{
     network::{Handler, LinkError, Service},
 };
 
-/// Version of questions and answers.
+/// The version of the request and response format.
 const VERSION: u8 = 1;
 const SUBMIT: u8 = 1;
 const READ_INDEX: u8 = 2;
-/// Whether the node would lead the group. Older programs do not know the question.
+/// Asks whether the node would accept leadership. Earlier releases do not support this request.
 const TAKE_OVER: u8 = 3;
 const HEADER: usize = 10;
 
@@ -30,11 +30,11 @@ const STORAGE: u8 = 3;
 const TOO_LARGE: u8 = 4;
 const STOPPING: u8 = 5;
 
-/// For how long it is tried to find a leader that answers.
+/// The total time for retries while looking for a responsive leader.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long one question may take. Longer than a proposal may take there.
+/// The timeout of one request. It exceeds the leader's own timeout for a proposal.
 const ASK: Duration = Duration::from_secs(12);
-/// Pause before the next try, when nothing better is known.
+/// The delay before a retry, unless the group's state changes first.
 const PAUSE: Duration = Duration::from_millis(20);
 
 fn question(kind: u8, group: GroupId, command: &Bytes) -> Bytes {
@@ -46,7 +46,7 @@ fn question(kind: u8, group: GroupId, command: &Bytes) -> Bytes {
     bytes.freeze()
 }
 
-/// Kind, group, command.
+/// Returns the kind, group and command of a request.
 fn read_question(bytes: &Bytes) -> Result<(u8, GroupId, Bytes), String> {
     let (Some([version, kind]), Some(group)) =
         (bytes.first_chunk::<2>(), bytes.get(2..HEADER).and_then(|b| <[u8; 8]>::try_from(b).ok()))
@@ -93,7 +93,8 @@ fn answer(outcome: Result<(u64, Bytes), ProposeError>) -> Bytes {
     bytes.freeze()
 }
 
-/// The opposite of [`answer`]; anything else is no answer.
+/// Decodes the output of [`encode_response`]. Anything else counts as
+/// [`ProposeError::Unavailable`].
 fn read_answer(bytes: &Bytes) -> Result<(u64, Bytes), ProposeError> {
     let number = bytes.get(1..9).and_then(|b| <[u8; 8]>::try_from(b).ok()).map(u64::from_le_bytes);
     match (bytes.first(), number) {
@@ -104,12 +105,12 @@ fn read_answer(bytes: &Bytes) -> Result<(u64, Bytes), ProposeError> {
             Err(ProposeError::Storage(String::from_utf8_lossy(reason).into_owned()))
         }
         (Some(&TOO_LARGE), Some(size)) => Err(ProposeError::TooLarge(size as usize)),
-        // another node's end is not ours: somebody else will lead
+        // The remote node's shutdown is not this node's: another member will become leader.
         _ => Err(ProposeError::Unavailable),
     }
 }
 
-/// Answers questions of other nodes.
+/// Handles requests that other nodes forward.
 pub(crate) struct GroupService(pub Neighbours);
 
 impl Handler for GroupService {
@@ -138,7 +139,7 @@ impl Handler for GroupService {
     }
 }
 
-/// Whether `node` answers and would lead the group.
+/// Returns whether `node` responds and would accept leadership.
 pub(super) async fn takes_over(group: &Group, node: NodeId) -> bool {
     let timeout = group.inner.timing.read().lease();
     let request = |kind| {
@@ -164,12 +165,13 @@ pub(super) async fn submit(group: &Group, command: Bytes) -> Result<Bytes, Propo
     Ok(answer)
 }
 
-/// The index up to which must be applied what a read that begins now sees.
+/// Asks the leader for the index that must be applied before a read.
 pub(super) async fn read_index(group: &Group) -> Result<u64, ProposeError> {
     by_leader(group, READ_INDEX, Bytes::new()).await.map(|(index, _)| index)
 }
 
-/// Asks whoever leads until there is an answer that counts.
+/// Sends a request to the current leader, and retries until it succeeds, fails permanently or times
+/// out.
 async fn by_leader(group: &Group, kind: u8, command: Bytes) -> Result<(u64, Bytes), ProposeError> {
     let clock = &group.inner.env.clock;
     let end = clock.monotonic() + PATIENCE;
@@ -184,7 +186,7 @@ async fn by_leader(group: &Group, kind: u8, command: Bytes) -> Result<(u64, Byte
         let error = match outcome {
             Ok(answer) => return Ok(answer),
             Err(error @ (ProposeError::TooLarge(_) | ProposeError::Stopping)) => return Err(error),
-            // the disk of this node; another one's leads to another leader
+            // A local disk failure is final. A remote one causes the election of another leader.
             Err(error @ (ProposeError::Storage(_) | ProposeError::DiskFull)) if asked.is_none() => {
                 return Err(error);
             }
@@ -201,7 +203,7 @@ async fn by_leader(group: &Group, kind: u8, command: Bytes) -> Result<(u64, Byte
         if group.inner.waiting.is_closed() {
             return Err(ProposeError::Stopping);
         }
-        // a new leader may be known at any moment
+        // Wake up early if a new leader becomes known.
         let mut state = group.watch();
         state.mark_unchanged();
         select(pin!(state.changed()), clock.sleep(PAUSE)).await;
@@ -218,12 +220,12 @@ async fn ask(
     let asked = group.inner.network.ask(leader, Service::GROUP, question, ASK);
     let answer = match select(asked, pin!(succeeded(group))).await {
         Either::Left((answer, _)) => answer,
-        // the one that was asked leads no more: its answer may never come
+        // The target has lost leadership, so its response may never arrive.
         Either::Right(((), _)) => return Err(ProposeError::Unavailable),
     };
     match answer {
         Ok(answer) => read_answer(&answer),
-        // certainly not seen, or the group does not run there
+        // The request was not delivered, or the group does not run on that node.
         Err(LinkError::Unreachable(..) | LinkError::Refused(..)) => {
             Err(ProposeError::NotLeader { leader: None })
         }
@@ -231,7 +233,7 @@ async fn ask(
     }
 }
 
-/// Returns when another leader than the present one is known.
+/// Waits until a leader of a later term is known.
 async fn succeeded(group: &Group) {
     let mut state = group.watch();
     let before = state.borrow().term;

@@ -1,4 +1,4 @@
-//! The groups that run on a node.
+//! The registry of the groups that run on a node.
 
 use std::{
     collections::BTreeMap,
@@ -17,7 +17,6 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// None yet.
     pub(crate) fn on(node: NodeId) -> Arc<Self> {
         Arc::new(Self { node, groups: Mutex::default() })
     }
@@ -43,7 +42,7 @@ impl Running {
     }
 }
 
-/// The groups of a node that may be gone: for those that it owns.
+/// A weak reference to the registry, for objects that the node itself owns.
 #[derive(Clone)]
 pub(crate) struct Neighbours(Weak<Running>);
 
@@ -52,12 +51,12 @@ impl Neighbours {
         Self(Arc::downgrade(running))
     }
 
-    /// The groups that run there.
+    /// Returns the running groups, or none if the node has been dropped.
     pub(crate) fn all(&self) -> Vec<Group> {
         self.0.upgrade().map(|running| running.all()).unwrap_or_default()
     }
 
-    /// The group with this number; the text says why there is none.
+    /// Returns the group with this id, or the reason why it is unavailable.
     pub(crate) fn get(&self, id: GroupId) -> Result<Group, String> {
         let running = self.0.upgrade().ok_or("the node is stopping")?;
         running.get(id).ok_or_else(|| format!("group {} does not run on {}", id.0, running.node))

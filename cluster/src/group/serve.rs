@@ -1,4 +1,4 @@
-//! Questions of other members, answered.
+//! Handles Raft and snapshot requests from other members.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::{
     sim::plant::{self, Plant},
 };
 
-/// Answers for all groups of a node.
+/// Handles Raft requests for all groups of a node.
 pub(crate) struct RaftService(pub Neighbours);
 
 impl Handler for RaftService {
@@ -30,7 +30,7 @@ impl Handler for RaftService {
     }
 }
 
-/// Answers questions about copies of the state.
+/// Handles snapshot requests for all groups of a node.
 pub(crate) struct SnapshotService(pub Neighbours);
 
 impl Handler for SnapshotService {
@@ -90,21 +90,22 @@ async fn answer(group: &Group, from: NodeId, question: Question) -> Result<Bytes
     }
 }
 
-/// Whoever heard a dead leader a little later than the candidate is still bound to it, and would refuse: then the election begins anew, after
-/// a whole round of timeouts. So a question that comes a moment too early waits for that moment. A leader that lives is heard meanwhile, and the
-/// candidate is refused as ever.
+/// Delays a vote request that arrives just before the leader's lease expires. A member that heard
+/// from the dead leader slightly later than the candidate would otherwise refuse, and the election
+/// would restart after a full round of timeouts. A live leader renews its lease during the delay,
+/// and the candidate is refused as usual.
 async fn promise_ends(group: &Group, request: &VoteRequest<Types>) {
     let inner = &group.inner;
     let timing = *inner.timing.read();
     let heard = Duration::from_millis(inner.heard.load(Ordering::Relaxed));
     let left = (heard + timing.lease()).saturating_sub(inner.env.clock.monotonic());
     if !request.leadership_transfer && !left.is_zero() && left <= timing.heartbeat * 2 {
-        // a millisecond more than what is counted in milliseconds
+        // The margin covers the rounding to whole milliseconds.
         inner.env.clock.sleep(left + Duration::from_millis(2)).await;
     }
 }
 
-/// Nobody speaks for another.
+/// Checks that the vote in a request belongs to the authenticated sender.
 fn own(from: NodeId, vote: &Vote) -> Result<(), String> {
     match vote.leader_id.node_id == from.0 {
         true => Ok(()),
@@ -112,8 +113,9 @@ fn own(from: NodeId, vote: &Vote) -> Result<(), String> {
     }
 }
 
-/// Who is no voter by our book may stand only with a log that is newer than ours: then it may know of
-/// voters that we do not. A removed node with an old disk must not raise the term.
+/// Checks that a candidate may request a vote. A node that is not a known voter needs a newer log
+/// than the local one, in which case it may know a newer membership. A removed node with an old
+/// disk must not raise the term.
 fn candidate(
     group: &Group,
     raft: &Raft,
@@ -126,7 +128,7 @@ fn candidate(
     if !known && last.is_some() && request.last_log_id <= last {
         return Err(format!("{from} is no voter of the group"));
     }
-    // the promise of the process before this one, to vote for nobody else, is not on disk
+    // The previous process may have granted a lease, which is not stored on disk.
     let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
     let (lease, started) = (inner.timing.read().lease(), *inner.started.read());
     if !request.leadership_transfer && now.saturating_sub(started) < lease {

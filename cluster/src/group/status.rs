@@ -1,4 +1,4 @@
-//! What a group says of itself.
+//! Status reporting for a group.
 
 use std::{
     collections::BTreeSet,
@@ -17,33 +17,32 @@ use openraft::{
 use super::{Group, Inner};
 use crate::{GroupId, NodeId, SnapshotProgress, watch};
 
-/// How a group is doing. Nodes send it to each other: what another program does not tell is taken as nothing.
+/// The status of a group. Nodes exchange it, and fields that another release omits take their
+/// defaults.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct GroupStatus {
-    /// Its number.
     pub id: GroupId,
-    /// Its name.
     pub name: String,
-    /// Who leads, where known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Current term.
     pub term: u64,
-    /// Last index in the log.
+    /// The last index in the log.
     pub last_log: u64,
-    /// Last index in the state machine.
+    /// The last index applied to the state machine.
     pub applied: u64,
-    /// Last index that is in a durable checkpoint of the state machine.
+    /// The last index in a durable checkpoint of the state machine.
     pub checkpoint: u64,
-    /// Whether the leader is in touch with a majority; on other members, whether they hear a leader.
+    /// On the leader, whether it is in contact with a quorum. On other members, whether they are in
+    /// contact with a leader.
     pub quorum: bool,
-    /// Everybody, the leader itself included. Empty where this node does not lead.
+    /// The status of all members, including the leader. Empty unless this node is the leader.
     pub members: Vec<MemberStatus>,
-    /// Who is in it as far as this node knows, whether it leads or not.
+    /// The membership as this node knows it, whether or not it is the leader.
     pub known: Members,
-    /// Copies of the state on their way from or to this node.
+    /// The snapshots that this node is sending or receiving.
     pub snapshots: Vec<SnapshotProgress>,
-    /// Why the group no longer acknowledges, if so.
+    /// The failure that stopped the group from acknowledging commands, if any.
     pub failed: Option<String>,
     /// Whether the cause of [`Self::failed`] is a full disk. A restart with free space recovers from that failure.
     pub stopped_by_full_disk: bool,
@@ -58,81 +57,79 @@ impl GroupStatus {
     }
 }
 
-/// How a member is doing, as the leader sees it.
+/// The status of a member as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct MemberStatus {
-    /// Which node.
     pub node: NodeId,
-    /// Whether it votes; otherwise it is a learner.
+    /// Whether the member is a voter rather than a learner.
     pub voter: bool,
-    /// Last index that is on its disk for certain; 0 if nothing is known yet.
+    /// The last index known to be on the member's disk, or 0 if none is known yet.
     pub matched: u64,
-    /// Entries of the leader's log that are not on its disk for certain.
+    /// The number of the leader's entries that are not known to be on the member's disk.
     pub lag_entries: u64,
-    /// How long ago it answered last, `None` if never in this term.
+    /// The time since the member's last response, or `None` if it has not responded in this term.
     pub heard_ago: Option<Duration>,
 }
 
-/// Who is in a group.
+/// The membership of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct Members {
-    /// Who votes. While the voters change, those of both sets.
+    /// The voters. During joint consensus, the union of both sets.
     pub voters: BTreeSet<NodeId>,
-    /// Who only gets the log.
+    /// The members that receive the log but do not vote.
     pub learners: BTreeSet<NodeId>,
-    /// While the voters change: the sets that both have to agree, each by its majority. Otherwise empty.
+    /// During joint consensus, the voter sets that each need a quorum. Otherwise empty.
     pub changing: Vec<BTreeSet<NodeId>>,
 }
 
 impl Members {
-    /// Whether the node is a voter or a learner.
+    /// Returns whether the node is a voter or a learner.
     pub fn contains(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.learners.contains(&node)
     }
 }
 
-/// Where the log of a group ends on a node. Of two nodes the one with the higher term, or in the same term the higher index, has
-/// everything that a majority had and the other one has.
+/// The end of a group's log on one node. Of two nodes, the one with the higher term, or with the
+/// higher index in the same term, has every committed entry that the other has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogEnd {
-    /// Term of the last entry.
+    /// The term of the last entry.
     pub term: u64,
-    /// Its index.
+    /// The index of the last entry.
     pub index: u64,
-    /// The last command, unless it is not in the log any more or lies far back.
+    /// The last command, unless it has been purged or is far from the end.
     pub command: Option<Bytes>,
 }
 
-/// What changes rarely: to be watched.
+/// The rarely changing part of a group's status, which can be watched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupState {
-    /// Who leads, where known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Current term.
     pub term: u64,
-    /// As [`GroupStatus::quorum`].
+    /// See [`GroupStatus::quorum`].
     pub quorum: bool,
-    /// Who is in it.
     pub members: Members,
 }
 
-/// How often the state is looked at when nothing else says that it may have changed.
+/// How often the state is refreshed in the absence of a notification.
 const LOOK: Duration = Duration::from_millis(200);
-/// Shortest time between two looks.
+/// The minimum time between two refreshes.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Entries at the end of a log among which the last command is looked for: changes of leaders and members are entries, too.
+/// The number of trailing entries that are searched for the last command. Leader and membership
+/// changes are entries too.
 const LOOK_BACK: u64 = 64;
 
 impl Group {
-    /// Who leads, where known.
+    /// Returns the leader, if known.
     pub fn leader(&self) -> Option<NodeId> {
         self.inner.raft().server_metrics().borrow_watched().current_leader.map(NodeId)
     }
 
-    /// Returns when another node leads than those in `known`, as far as this node hears: who waits for one of them may
-    /// ask anew.
+    /// Waits until this node learns of a leader that is not in `known`, so that a caller waiting
+    /// for one of those can retry.
     pub async fn led_by_another(&self, known: &[Option<NodeId>]) {
         while !self.inner.waiting.is_closed() {
             let mut server = self.inner.raft().server_metrics();
@@ -142,7 +139,7 @@ impl Group {
                     return;
                 }
                 if server.changed().await.is_err() {
-                    // the consensus layer ended or is being started anew
+                    // Raft has stopped or is restarting.
                     break;
                 }
             }
@@ -151,7 +148,7 @@ impl Group {
         std::future::pending().await
     }
 
-    /// Who is in the group, as far as this node knows.
+    /// Returns the membership as this node knows it.
     pub fn members(&self) -> Members {
         let raft = self.inner.raft();
         let metrics = raft.metrics();
@@ -165,12 +162,11 @@ impl Group {
         }
     }
 
-    /// The group's state from now on. The first value is there at once.
+    /// Subscribes to the group's state. The current value is available immediately.
     pub fn watch(&self) -> watch::Receiver<GroupState> {
         self.inner.state.subscribe()
     }
 
-    /// How the group is doing.
     pub fn status(&self) -> GroupStatus {
         let inner = &self.inner;
         let metrics = inner.raft().metrics().borrow_watched().clone();
@@ -196,7 +192,7 @@ impl Group {
         }
     }
 
-    /// Where the log of the group ends here. Reads the disk if the end is not in memory.
+    /// Returns the end of the local log. Reads the disk if the last entries are not cached.
     pub async fn log_end(&self) -> std::io::Result<LogEnd> {
         let mut log = self.inner.log.clone();
         let Some(last) = log.get_log_state().await?.last_log_id else {
@@ -242,7 +238,8 @@ impl Group {
         membership.nodes().map(|(id, _)| member(*id)).collect()
     }
 
-    /// Whether the leader is in touch with a majority, or this member hears a leader.
+    /// Returns whether this node is a leader in contact with a quorum, or a member in contact with
+    /// a leader.
     pub(super) fn quorum(&self) -> bool {
         let inner = &self.inner;
         if self.failure().is_some() {
@@ -263,13 +260,12 @@ impl Group {
         metrics.current_leader.is_some() && self.last_contact().is_some_and(|ago| ago < lease)
     }
 
-    /// How long ago this node heard from a leader, `None` if never.
+    /// Returns the time since the last message from a leader, or `None` if there was none.
     pub(crate) fn last_contact(&self) -> Option<Duration> {
         let heard = Duration::from_millis(self.inner.heard.load(Ordering::Relaxed));
         (!heard.is_zero()).then(|| self.inner.env.clock.monotonic().saturating_sub(heard))
     }
 
-    /// The state as it is now.
     pub(crate) fn look(&self) -> GroupState {
         let raft = self.inner.raft();
         let (leader, term) = {
@@ -281,7 +277,7 @@ impl Group {
     }
 }
 
-/// Keeps the watched state current, until the group ends.
+/// Spawns a task that keeps the watched state current until the group stops.
 pub(crate) fn follow(group: &Group) {
     group.inner.state.send_replace(group.look());
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
@@ -309,7 +305,7 @@ async fn follow_loop(weak: Weak<Inner>) {
         drop((group, raft));
         let changed = async {
             if server.changed().await.is_err() {
-                // the consensus layer ended or is being started anew
+                // Raft has stopped or is restarting.
                 std::future::pending::<()>().await;
             }
         };

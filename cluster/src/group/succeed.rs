@@ -1,10 +1,13 @@
-//! Taking over from a leader whose process is known to have ended.
+//! Fast failover from a leader whose process is known to have exited.
 //!
-//! Followers that only miss a leader wait for the end of its lease and then for a random time, since they know nothing of each other: about
-//! twice as long, and two that choose the same moment have to begin anew. When the leader's host refuses connections that it took before, its process is
-//! gone. Then they go as soon as the lease has ended, one after the other in the order of their numbers, and nobody is in anybody's way.
+//! Followers that merely stop hearing from a leader wait for its lease to expire and then for a
+//! random time, because they do not coordinate. That takes about twice as long, and a split vote
+//! restarts the election. If the leader's host refuses connections that it accepted before, its
+//! process has exited. The followers then campaign as soon as the lease expires, one after another
+//! in node id order, which avoids split votes.
 //!
-//! A wrong hint does no harm: whoever hears the leader meanwhile stays with it, and votes are asked for only when a majority would give them.
+//! A false hint is harmless: a member that hears from the leader in the meantime keeps following
+//! it, and pre-vote ensures that votes are requested only if a quorum would grant them.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -16,17 +19,18 @@ use crate::{
     network::{Hint, Network},
 };
 
-/// Times are counted in milliseconds here, and more exactly by the consensus layer.
+/// This module counts time in milliseconds, whereas Raft uses a finer resolution.
 const ROUNDING: Duration = Duration::from_millis(2);
-/// What the leader had sent may still arrive behind the hint. One that is heard again and again lives.
+/// Messages that the leader had sent may arrive after the hint. A leader that is heard in this many
+/// consecutive checks is alive.
 const LOOKS: usize = 3;
 
-/// Lets the groups of a node follow the hints of its network.
+/// Starts a failover in the affected groups when the network reports that a peer has died.
 pub(crate) fn watch(network: &dyn Network, groups: Neighbours) {
     network.watch(std::sync::Arc::new(move |peer, hint| {
         if hint == Hint::Died {
             for group in groups.all().into_iter().filter(|group| group.leader() == Some(peer)) {
-                // each connection to the leader says so
+                // Every connection to the leader reports the same hint.
                 if !group.inner.succeeding.swap(true, Ordering::Relaxed) {
                     let spawner = group.inner.env.spawner.clone();
                     let task = async move {
@@ -40,7 +44,8 @@ pub(crate) fn watch(network: &dyn Network, groups: Neighbours) {
     }));
 }
 
-/// Stands for election when it is this node's turn, unless the leader lives or has a successor by then.
+/// Starts an election when it is this node's turn, unless the leader is alive or has been replaced
+/// by then.
 async fn succeed(group: &Group, dead: NodeId) {
     let inner = &group.inner;
     let voters = group.members().voters;
@@ -63,7 +68,7 @@ async fn succeed(group: &Group, dead: NodeId) {
         if inner.heard.load(Ordering::Relaxed) == heard {
             let name = &inner.spec.name;
             tracing::info!(target: "operation", group = name, leader = %dead, "the process of the leader has ended: standing for election");
-            // an error: the group is stopping
+            // An error means that the group is stopping.
             let _ = raft.trigger().elect(true).await;
             return;
         }

@@ -1,4 +1,4 @@
-//! Groups of several members in one process.
+//! Tests of multi-member groups in one process.
 
 use std::{
     collections::BTreeSet,
@@ -29,7 +29,7 @@ use local::{Failure, Switch};
 const GROUP: GroupId = GroupId(3);
 const SOON: Duration = Duration::from_secs(10);
 
-/// One node and the group's member on it.
+/// A node and its member of the test group.
 struct Member {
     node: Node,
     group: Group,
@@ -58,7 +58,7 @@ impl Member {
         Self { node, group, folder }
     }
 
-    /// What is in its ledger, as far as that can be read just now.
+    /// Returns the contents of the ledger, or nothing if it cannot be read at the moment.
     fn content(&self) -> Vec<Vec<u8>> {
         let path = ledger_path(self.folder.path(), GROUP.0);
         let flags = rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY;
@@ -77,7 +77,7 @@ async fn start_group(node: &Node, folder: &Path, bootstrap: bool) -> Group {
     node.start_group(spec, Box::new(ledger)).await.unwrap()
 }
 
-/// Nodes 1 to `count`, all voters, led by 1.
+/// Starts nodes 1 to `count` as voters, with node 1 as the leader.
 async fn voters(count: u64) -> (Switch, Vec<Member>) {
     let switch = Switch::default();
     let mut members = Vec::new();
@@ -106,7 +106,7 @@ fn word(word: &'static str) -> Bytes {
     with_request_id(word.as_bytes())
 }
 
-/// The member that leads.
+/// Waits for a leader and returns it.
 async fn leader(members: &[Member]) -> &Member {
     let end = Instant::now() + SOON;
     loop {
@@ -125,11 +125,11 @@ async fn what_one_member_accepts_all_members_have() {
     members[0].group.propose(word("one")).await.unwrap();
     let refused = members[1].group.propose(word("two")).await;
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: Some(NodeId(1)) }));
-    // a follower sends it on, and has it itself when it answers
+    // A follower forwards the command, and has applied it when it responds.
     let answer = members[1].group.submit(word("two")).await.unwrap();
     assert_eq!(answer[..], 2u64.to_le_bytes());
     assert_eq!(members[1].content(), [b"one", b"two"]);
-    // a barrier on a follower waits for what others have accepted
+    // A read barrier on a follower waits for commands that other members accepted.
     members[0].group.propose(word("six")).await.unwrap();
     members[2].group.read_barrier().await.unwrap();
     assert_eq!(members[2].content(), [b"one", b"two", b"six"]);
@@ -162,7 +162,7 @@ async fn a_leader_that_is_lost_is_replaced_and_nothing_acknowledged_is_missing()
         switch.fail(1, Some(failure));
         members[1].group.submit(word("two")).await.unwrap();
         println!("{failure:?}: written again after {:?}", start.elapsed());
-        // the old one knows that it must not answer reads, soon after the new one leads
+        // The old leader stops serving reads by the time the new one takes over.
         assert!(!members[0].group.leads());
         let alone = members[0].group.read_barrier();
         let read = tokio::time::timeout(Duration::from_millis(500), alone).await;
@@ -214,7 +214,7 @@ async fn nobody_hands_over_to_a_member_that_stops_and_so_nothing_waits() {
     first.group.transfer(NodeId(2)).await.unwrap();
     first.group.inner.leaving.store(true, std::sync::atomic::Ordering::SeqCst);
     until("the second knows its voters", async || second.group.leads()).await;
-    // as the home of a store would get its leadership back
+    // This mimics returning leadership to a store's home node.
     let refused = second.group.transfer(NodeId(1)).await;
     assert_eq!(refused, Err(MemberError::NotTaken(NodeId(1))));
     assert!(second.group.leads(), "it goes on as if nobody had asked");
@@ -240,7 +240,7 @@ async fn learners_become_voters_and_members_leave() {
     assert_eq!(lead.group.members().learners, BTreeSet::from([NodeId(3)]));
     lead.group.remove_member(NodeId(3)).await.unwrap();
     assert!(!lead.group.members().contains(NodeId(3)));
-    // a leader that takes itself out hands over and says to whom
+    // A leader that removes itself transfers leadership and names the new leader.
     let outcome = lead.group.remove_member(NodeId(1)).await;
     let Err(MemberError::NotLeader { leader: Some(next) }) = outcome else { panic!("{outcome:?}") };
     let all = [&members[0], &members[1], &members[2], &fourth];
@@ -333,7 +333,7 @@ async fn a_member_that_was_away_comes_back_without_a_new_term() {
     members[0].group.submit(word("one")).await.unwrap();
     let term = members[0].group.status().term;
     switch.fail(3, Some(Failure::Silent));
-    // longer than several elections
+    // The outage lasts longer than several election timeouts.
     for _ in 0..20 {
         members[0].group.propose(word("x")).await.unwrap();
         tokio::time::sleep(Duration::from_millis(80)).await;
@@ -357,7 +357,7 @@ async fn a_group_is_forgotten_for_good() {
     let (folder, node) = (third.folder, third.node);
     drop(node);
     members[0].group.remove_member(NodeId(3)).await.unwrap();
-    // as new: a log that still had something would not go with an empty state machine
+    // The node starts as if new: leftover log entries would not match an empty state machine.
     let third = Member::start_in(&switch, 3, folder).await;
     assert_eq!(third.group.status().term, 0);
     members[0].group.add_learner(NodeId(3)).await.unwrap();
@@ -373,7 +373,7 @@ async fn submit_blocks(group: &Group, count: u8) {
     }
 }
 
-/// A leader without followers whose log begins behind `count` blocks.
+/// Starts a sole leader whose log has been purged after `count` blocks.
 async fn without_log(switch: &Switch, count: u8) -> Member {
     let member = Member::start(switch, 1).await;
     submit_blocks(&member.group, count).await;
@@ -396,7 +396,7 @@ async fn an_empty_node_gets_a_copy_and_the_log_behind_it() {
     .await;
     first.group.set_voters([1, 2].map(NodeId).into()).await.unwrap();
     second.group.submit(word("voter")).await.unwrap();
-    // it starts again with what it got
+    // The node restarts from the installed snapshot.
     second.node.shutdown().await.unwrap();
     let folder = second.folder;
     drop((second.group, second.node));
@@ -424,7 +424,7 @@ async fn a_broken_copy_goes_on_where_it_was() {
     tokio::time::sleep(Duration::from_millis(50)).await;
     switch.fail(2, None);
     until("half has been sent", far(5)).await;
-    // and the receiving node starts again
+    // The receiving node also restarts during the transfer.
     second.node.shutdown().await.unwrap();
     let folder = second.folder;
     drop((second.group, second.node));
@@ -445,7 +445,8 @@ async fn a_copy_that_is_kept_is_not_taken_for_a_newer_checkpoint() {
     until("the copy is there", async || second.content().len() == 20).await;
     submit_blocks(&first.group, 3).await;
     first.group.checkpoint().await.unwrap();
-    // gets the copy that was made for the second one, and what came since by the log
+    // The third node receives the snapshot built for the second, and the later entries from the
+    // log.
     let third = Member::start(&switch, 3).await;
     first.group.add_learner(NodeId(3)).await.unwrap();
     first.group.propose(word("after")).await.unwrap();

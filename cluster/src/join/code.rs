@@ -1,10 +1,11 @@
-//! The code that an administrator carries from a member to the new node.
+//! The invite code that an administrator copies from a member to the new node.
 //!
-//! Text: groups of six characters of Crockford's base 32 (no I, L, O, U; either case; I and L are read as 1,
-//! O as 0) with `-` between; spaces and line breaks count as `-`. The last character of each group checks
-//! the group, so that a wrong one is named. Bytes: version (1), number of addresses and each (kind, bytes,
-//! port), the first 16 bytes of the authority's fingerprint, invite, secret, and the first 4 bytes of the
-//! SHA-256 of all before.
+//! The text consists of groups of six characters in Crockford's base 32 (no I, L, O or U;
+//! case-insensitive; I and L are read as 1, and O as 0), separated by `-`. Spaces and line breaks
+//! count as `-`. The last character of each group is a check character, so that an error can name
+//! the group. The bytes are the version (1), the address count and each address (kind, bytes,
+//! port), the first 16 bytes of the CA fingerprint, the invite id, the secret, and the first 4
+//! bytes of the SHA-256 of everything before.
 
 use std::{
     fmt,
@@ -23,25 +24,22 @@ use crate::authority::sha256;
 
 const VERSION: u8 = 1;
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-/// Characters of a group that carry data; one more checks them.
+/// The number of data characters in a group. One check character follows them.
 const GROUP: usize = 5;
-/// Longest text that is looked at.
 const MAX_TEXT: usize = 4096;
-/// Most addresses in a code.
 const MAX_ADDRESSES: usize = 16;
-/// How much of the authority's fingerprint a code has. Who wants to pass for the authority has to find
-/// another certificate with the same 128 bits.
+/// The number of bytes of the CA fingerprint in a code. Impersonating the CA requires another
+/// certificate with the same 128 bits.
 const FINGERPRINT: usize = 16;
 const CHECKSUM: usize = 4;
 
-/// What an invite gives to a new node. Its text form is a secret.
+/// The data that a new node needs to join. Its text form is a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct InviteCode {
-    /// Where members listen (`host:port`).
+    /// The addresses (`host:port`) at which members listen.
     pub addresses: Vec<String>,
-    /// First bytes of the SHA-256 of the authority's certificate.
+    /// The first bytes of the SHA-256 of the CA certificate.
     pub authority: [u8; FINGERPRINT],
-    /// Which invite.
     pub invite: InviteId,
     secret: Zeroizing<[u8; 16]>,
 }
@@ -52,28 +50,29 @@ impl fmt::Debug for InviteCode {
     }
 }
 
-/// Why a text is no code.
+/// An error from parsing an invite code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodeError {
-    /// A character that no code has.
+    /// The text contains an invalid character.
     #[error("{0:?} is in no code: look at group {1}")]
     Character(char, usize),
-    /// A group does not fit its check character.
+    /// A group does not match its check character.
     #[error("a character was altered or left out: look at group {0}")]
     Group(usize),
-    /// The groups are right, but do not belong together.
+    /// Each group is valid, but the code as a whole is not.
     #[error("the code was altered: groups are missing, doubled or of another code")]
     Altered,
-    /// Nothing was given, or far too much.
+    /// The text is empty or far too long.
     #[error("this is not a code of `posthouse cluster invite`")]
     NotACode,
-    /// Made by a newer program.
+    /// A newer release generated the code.
     #[error("the code was made by a newer program: install the same version here")]
     Newer,
 }
 
 impl InviteCode {
-    /// A new code for a new invite. At most 16 addresses count; each is `host:port`.
+    /// Creates the code for a new invite. Each address is `host:port`, and only the first 16 are
+    /// encoded.
     pub fn new(
         addresses: Vec<String>,
         authority: &[u8; 32],
@@ -85,24 +84,25 @@ impl InviteCode {
         Self { addresses, authority: short, invite, secret: Zeroizing::new(secret) }
     }
 
-    /// What the directory stores of the secret.
+    /// Returns the verifier that the directory stores in place of the secret.
     pub fn verifier(&self) -> SecretVerifier {
         let mut public = [0; 32];
         public.copy_from_slice(self.key().public_key().as_ref());
         SecretVerifier(public)
     }
 
-    /// Whether a certificate (DER) is that of the authority which the code names.
+    /// Returns whether a certificate (DER) is the CA certificate that the code names.
     pub(super) fn is_of(&self, authority: &[u8]) -> bool {
         sha256(authority).starts_with(&self.authority)
     }
 
-    /// Proves the secret for `transcript`.
+    /// Signs `transcript` to prove knowledge of the secret.
     pub(super) fn prove(&self, transcript: &[u8]) -> Vec<u8> {
         self.key().sign(transcript).as_ref().to_vec()
     }
 
-    /// The key that the secret stands for; the invite's number goes in, so that equal secrets differ.
+    /// Derives the signing key from the secret. The invite id is mixed in, so that equal secrets
+    /// yield different keys.
     fn key(&self) -> Ed25519KeyPair {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &*self.secret);
         let context = [&b"posthouse invite 1"[..], &self.invite].concat();
@@ -151,7 +151,7 @@ fn write_address(address: &str, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Reads bytes of a code; everything in it has been checked by its sum.
+/// Reads the bytes of a code whose checksum has been verified.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -181,8 +181,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The check character of a group: each place has its own factor in GF(32), so that one wrong character
-/// and two swapped ones are always noticed.
+/// Computes the check character of a group. Each position has its own factor in GF(32), so one
+/// wrong character or two swapped characters are always detected.
 fn check(group: &[u8]) -> u8 {
     let mut sum = 0;
     for &value in group {
@@ -191,7 +191,7 @@ fn check(group: &[u8]) -> u8 {
     sum
 }
 
-/// Times x in GF(32), modulo x^5 + x^2 + 1.
+/// Multiplies by x in GF(32), modulo x^5 + x^2 + 1.
 fn double(value: u8) -> u8 {
     let doubled = value << 1;
     if doubled & 0x20 == 0 { doubled } else { doubled ^ 0x25 }
@@ -213,7 +213,7 @@ impl fmt::Display for InviteCode {
     }
 }
 
-/// Bytes as values of five bits, the last filled with zeros.
+/// Splits bytes into 5-bit values, and pads the last value with zeros.
 fn values(bytes: &[u8]) -> Vec<u8> {
     let (mut out, mut held, mut bits) = (Vec::with_capacity(bytes.len() * 8 / 5 + 1), 0u32, 0);
     for &byte in bytes {
@@ -230,7 +230,7 @@ fn values(bytes: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The value of a character; nothing for separators.
+/// Returns the value of a character, or `None` for a separator.
 fn value(character: char, group: usize) -> Result<Option<u8>, CodeError> {
     let upper = match character.to_ascii_uppercase() {
         'I' | 'L' => '1',
@@ -299,13 +299,13 @@ fn read(bytes: &[u8]) -> Result<InviteCode, CodeError> {
     reader.0.is_empty().then_some(code).ok_or(CodeError::Altered)
 }
 
-/// What the directory stores of an invite's secret: the public half of a key that is derived from it. It
-/// proves the secret and lets nobody join.
+/// The public half of the key derived from an invite's secret, as stored in the directory. It
+/// verifies a proof but cannot produce one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SecretVerifier(pub [u8; 32]);
 
 impl SecretVerifier {
-    /// Whether `proof` was made with the secret for `transcript`.
+    /// Returns whether `proof` is a signature of `transcript` made with the secret.
     pub(super) fn proves(&self, transcript: &[u8], proof: &[u8]) -> bool {
         UnparsedPublicKey::new(&signature::ED25519, self.0).verify(transcript, proof).is_ok()
     }

@@ -1,40 +1,40 @@
-//! Bytes of joining: one message in each direction, each a length (4 bytes, big endian) and that many bytes.
+//! The encoding of join messages. One message travels in each direction, prefixed by its length (4
+//! bytes, big-endian).
 //!
-//! The first byte of a message is its version; the rest is postcard.
+//! The first byte of a message is its version, and the rest is postcard.
 
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Admission, InviteId, JoinRefusal, JoinRequest};
 
-/// Version of what this file describes.
+/// The version of the message format.
 pub(crate) const VERSION: u8 = 1;
-/// Largest message of a new node in bytes.
+/// The maximum size of a request in bytes.
 pub(crate) const MAX_KNOCK: usize = 16 << 10;
-/// Largest answer in bytes: the list of all nodes is in it.
+/// The maximum size of a response in bytes. A response lists all nodes.
 pub(crate) const MAX_ANSWER: usize = 4 << 20;
-/// Longest text in a request in bytes (a host name, RFC 1035 §2.3.4).
+/// The maximum length in bytes of a string in a request: that of a host name (RFC 1035 §2.3.4).
 const MAX_TEXT: usize = 255;
-/// Most addresses of a new node.
 const MAX_ADDRESSES: usize = 16;
-/// Longest public key in bytes.
+/// The maximum length of a public key in bytes.
 const MAX_KEY: usize = 256;
 
-/// What a new node sends.
+/// The message that a new node sends.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Knock {
     pub(crate) invite: InviteId,
-    /// A [`JoinRequest`]; as bytes, because the signatures are over them.
+    /// An encoded [`JoinRequest`]. The signatures cover these exact bytes.
     pub(crate) request: Vec<u8>,
-    /// Signature with the key that the invite's secret stands for.
+    /// The signature made with the key derived from the invite's secret.
     pub(crate) proof: Vec<u8>,
-    /// Signature with the node's own key.
+    /// The signature made with the node's own key.
     pub(crate) possession: Vec<u8>,
 }
 
-/// What it gets.
+/// The message that a member returns.
 pub(crate) type Answer = Result<Admission, JoinRefusal>;
 
-/// Why bytes are no message.
+/// An error from encoding or decoding a join message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MessageError {
     #[error("version {0} of joining; this program knows {VERSION}")]
@@ -57,7 +57,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, MessageErro
     }
 }
 
-/// Whether what a new node says about itself may be taken on.
+/// Validates the fields of a request. The error names the invalid field.
 pub(crate) fn check(request: &JoinRequest) -> Result<(), &'static str> {
     let text = |text: &str| text.len() <= MAX_TEXT && !text.chars().any(char::is_control);
     let checks = [

@@ -1,4 +1,4 @@
-//! Any bytes as what a new node and a member say, and any text as a code. Panics where a promise does not hold.
+//! Fuzz targets for join messages and invite codes. They panic if an invariant is violated.
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -8,7 +8,7 @@ use super::{
     session,
 };
 
-/// What can be read is written so that it is read the same.
+/// Decodes `bytes`, and checks that the value survives being encoded and decoded again.
 fn again<T: Serialize + DeserializeOwned + PartialEq>(bytes: &[u8]) -> Option<T> {
     let read: T = codec::decode(bytes).ok()?;
     let written = codec::encode(&read).ok()?;
@@ -16,7 +16,7 @@ fn again<T: Serialize + DeserializeOwned + PartialEq>(bytes: &[u8]) -> Option<T>
     Some(read)
 }
 
-/// A message of either side. Whatever it is, nobody gets in with it.
+/// Fuzzes requests and responses. No input may pass verification.
 pub(crate) fn message(data: &[u8]) {
     let _ = again::<Answer>(data);
     if let Some(knock) = again::<Knock>(data)
@@ -24,7 +24,7 @@ pub(crate) fn message(data: &[u8]) {
     {
         let _ = codec::check(&request);
     }
-    // a point of the curve, so that signatures are really looked at
+    // The key is a valid curve point, so that signature verification actually runs.
     let verifier = SecretVerifier([
         0xd7, 0x5a, 0x98, 0x01, 0x82, 0xb1, 0x0a, 0xb7, 0xd5, 0x4b, 0xfe, 0xd3, 0xc9, 0x64, 0x07,
         0x3a, 0x0e, 0xe1, 0x72, 0xf3, 0xda, 0xa6, 0x23, 0x25, 0xaf, 0x02, 0x1a, 0x68, 0xf7, 0x07,
@@ -33,7 +33,7 @@ pub(crate) fn message(data: &[u8]) {
     assert!(session::judge(data, &[0; 32], |_| Some(verifier)).is_err());
 }
 
-/// A code: what can be read is shown so that it is read the same.
+/// Checks that any code that parses survives being formatted and parsed again.
 pub(crate) fn code(data: &[u8]) {
     let Ok(code) = String::from_utf8_lossy(data).parse::<InviteCode>() else { return };
     assert_eq!(code.to_string().parse(), Ok(code));

@@ -1,4 +1,4 @@
-//! The new node's side.
+//! The new node's side of the join protocol.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -20,40 +20,40 @@ use crate::{
     tls,
 };
 
-/// For a connection and its handshake, per address.
+/// The timeout for the connection and its handshake, per address.
 const CONNECT: Duration = Duration::from_secs(5);
-/// For the answer: the cluster has to agree.
+/// The timeout for the response, which requires consensus in the cluster.
 const ANSWER: Duration = Duration::from_secs(60);
 
-/// Why a node does not get in. The texts are for the administrator.
+/// An error from joining a cluster. The messages address the administrator.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
-    /// No address of the code answers.
+    /// None of the addresses in the code responds.
     #[error(
         "no member of the cluster can be reached ({0}): check that this machine reaches the port for nodes (4041) of a member"
     )]
     Unreachable(String),
-    /// What answers is not the cluster that made the code.
+    /// The server does not belong to the cluster that issued the code.
     #[error(
         "what answers at {0} is not the cluster that made the code, so nothing was told to it: its authority was renewed since (make a new code), or another cluster has the address now, or somebody stands in between"
     )]
     OtherCluster(String),
-    /// The certificate's dates do not fit this machine's clock.
+    /// The server's certificate is not valid according to the local clock.
     #[error("the clock of this machine or of the member at {0} is wrong: {1}")]
     Clock(String, String),
-    /// A member said no.
+    /// A member refused the request.
     #[error(transparent)]
     Refused(JoinRefusal),
-    /// The answer makes no sense to this program.
+    /// The response is malformed or unsupported.
     #[error("{0} answered what this program does not understand ({1}): install the same version")]
     Protocol(String, String),
-    /// Something on this machine.
+    /// A local operation failed.
     #[error("this node cannot knock: {0}")]
     Local(String),
 }
 
 impl JoinError {
-    /// Of several errors the one that says most is told.
+    /// Ranks errors, so that the most informative of several is reported.
     fn weight(&self) -> u8 {
         match self {
             Self::Refused(_) => 5,
@@ -65,14 +65,14 @@ impl JoinError {
         }
     }
 
-    /// Whether another member could decide otherwise.
+    /// Returns whether the error is a refusal that every other member would repeat.
     fn is_final(&self) -> bool {
         matches!(self, Self::Refused(refusal) if !matches!(refusal, JoinRefusal::NotNow(_)))
     }
 }
 
-/// Asks the members of a code to admit this node: tries one address after the other until one of them decides.
-/// Repeating it with the same key is harmless.
+/// Asks the cluster to admit this node. Tries the addresses in the code in order until a member
+/// decides. The call is idempotent for the same key.
 pub async fn knock(
     env: &Environment,
     code: &InviteCode,
@@ -141,7 +141,7 @@ async fn connect(
         Some(_) => JoinError::OtherCluster(address.into()),
         None => trust::failed(address, &error),
     })?;
-    // without it something else than a node may have answered
+    // Without ALPN, the server may be something other than a node.
     if stream.get_ref().1.alpn_protocol() != Some(tls::JOIN) {
         return Err(JoinError::Protocol(address.into(), "no protocol was agreed".into()));
     }
@@ -167,7 +167,7 @@ async fn ask(
     answer.map_err(JoinError::Refused)
 }
 
-/// Whether an admission is one for this node, by the cluster of the code.
+/// Checks that an admission is for this node and comes from the cluster that the code names.
 pub(super) fn check(
     env: &Environment,
     code: &InviteCode,

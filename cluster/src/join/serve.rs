@@ -1,4 +1,4 @@
-//! The member's side.
+//! The member's side of the join protocol.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -16,12 +16,12 @@ use super::{
 };
 use crate::Environment;
 
-/// How long admitting a node may take: a change of the directory, agreed by a majority.
+/// The timeout for admitting a node, which requires a quorum to commit a directory change.
 const ADMIT: Duration = Duration::from_secs(30);
-/// How long an answer may take to arrive.
+/// The timeout for delivering the response.
 const ANSWER: Duration = Duration::from_secs(5);
 
-/// A new node that has proven its invite's secret.
+/// A join request from a node that has proved its invite's secret.
 pub(crate) struct Knocked {
     stream: TlsStream<TcpStream>,
     door: Arc<dyn Door>,
@@ -30,7 +30,7 @@ pub(crate) struct Knocked {
     from: SocketAddr,
 }
 
-/// Hears a new node. Who does not prove the secret is told so and gone.
+/// Reads and verifies a join request. If verification fails, sends the refusal and returns `None`.
 pub(crate) async fn hear(
     mut stream: TlsStream<TcpStream>,
     door: Arc<dyn Door>,
@@ -41,7 +41,7 @@ pub(crate) async fn hear(
     match session::judge(&message, &exported.ok()?, |invite| door.verifier(invite)) {
         Ok((invite, request)) => Some(Knocked { stream, door, invite, request, from }),
         Err(refusal) => {
-            // anybody can name an invite that does not exist, so that must not fill the log
+            // Any client can name an unknown invite, so that case must not flood the log.
             if refusal == JoinRefusal::Unknown {
                 tracing::debug!(target: "debug", %from, why = %refusal, "a node was not heard");
             } else {
@@ -54,7 +54,7 @@ pub(crate) async fn hear(
 }
 
 impl Knocked {
-    /// Lets the door decide, and answers.
+    /// Passes the request to the join handler and sends its decision.
     pub(crate) async fn admit(self, env: &Environment) {
         let Self { mut stream, door, invite, request, from } = self;
         let host = request.host.clone();
@@ -79,7 +79,8 @@ impl Knocked {
     }
 }
 
-/// Sends the answer and waits until the other side has closed: it has read it then.
+/// Sends the response and waits for the peer to close the connection, which shows that it has read
+/// the response.
 async fn answer(stream: &mut TlsStream<TcpStream>, answer: &Answer) {
     let Ok(message) = codec::encode(answer).map(zeroize::Zeroizing::new) else { return };
     if wire::write(stream, &message).await.is_ok() && stream.shutdown().await.is_ok() {

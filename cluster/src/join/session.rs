@@ -1,4 +1,4 @@
-//! Both sides of joining, without IO.
+//! Signing and verification of join requests, without I/O.
 
 use super::{
     InviteCode, InviteId, JoinRefusal, JoinRequest, SecretVerifier,
@@ -6,18 +6,19 @@ use super::{
 };
 use crate::authority::{AuthorityError, NodeKey, sha256, verify};
 
-/// Label of the keying material that both ends of one TLS connection, and nobody else, can export (RFC 8446 §7.5).
+/// The label of the keying material that only the two ends of a TLS connection can export
+/// (RFC 8446 §7.5).
 pub(super) const EXPORTER: &[u8] = b"EXPORTER-posthouse-join";
 
-/// Keying material of the connection.
+/// The keying material exported from the connection.
 pub(super) type Exported = [u8; 32];
 
-/// What both signatures are over: this connection, this invite, and all of the request.
+/// Returns the data that both signatures cover: the connection, the invite and the whole request.
 fn transcript(exported: &Exported, invite: &InviteId, request: &[u8]) -> Vec<u8> {
     [&b"posthouse join 1"[..], exported, invite, &sha256(request)].concat()
 }
 
-/// Why a new node cannot knock.
+/// An error from building a signed join request.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum KnockError {
     #[error(transparent)]
@@ -26,7 +27,7 @@ pub(super) enum KnockError {
     Key(#[from] AuthorityError),
 }
 
-/// What a new node sends.
+/// Builds the message that a new node sends.
 pub(super) fn knock(
     code: &InviteCode,
     request: &JoinRequest,
@@ -39,7 +40,8 @@ pub(super) fn knock(
     Ok(codec::encode(&Knock { invite: code.invite, request, proof, possession })?)
 }
 
-/// Checks what a new node sent. The secret is checked first: who does not know it learns nothing else.
+/// Verifies a new node's message. The secret is verified first, so that a client without it learns
+/// nothing else.
 pub(super) fn judge(
     message: &[u8],
     exported: &Exported,

@@ -1,4 +1,4 @@
-//! Whom a new node believes: the cluster of its code, and nobody else.
+//! TLS verification for a new node, which trusts only the cluster that its invite code names.
 
 use std::{io, sync::Arc};
 
@@ -20,7 +20,7 @@ use crate::{
     tls,
 };
 
-/// Judges one server.
+/// Verifies the certificate of one server.
 pub(super) struct Cluster {
     env: Environment,
     code: InviteCode,
@@ -38,7 +38,7 @@ impl Cluster {
         Arc::new(Self { env: env.clone(), code: code.clone(), problem: Mutex::default() })
     }
 
-    /// What was wrong with the server's certificate.
+    /// Returns the reason why the server's certificate was rejected, if it was.
     pub(super) fn problem(&self) -> Option<Problem> {
         self.problem.lock().clone()
     }
@@ -94,7 +94,7 @@ impl ServerCertVerifier for Cluster {
     }
 }
 
-/// For connections of a new node.
+/// Builds the TLS configuration for a new node's connections.
 pub(super) fn config(cluster: Arc<Cluster>) -> Result<ClientConfig, Error> {
     let mut config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
         .with_protocol_versions(&[&TLS13])?
@@ -107,7 +107,7 @@ pub(super) fn config(cluster: Arc<Cluster>) -> Result<ClientConfig, Error> {
     Ok(config)
 }
 
-/// A handshake failed before any certificate was seen.
+/// Maps a handshake failure in which no certificate was rejected.
 pub(super) fn failed(address: &str, error: &io::Error) -> JoinError {
     let of_tls = error.get_ref().is_some_and(|inner| inner.is::<Error>());
     match of_tls {

@@ -1,4 +1,4 @@
-//! Messages of joining on a stream.
+//! Reads and writes length-prefixed join messages on a stream.
 
 use std::io;
 

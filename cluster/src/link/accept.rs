@@ -1,4 +1,4 @@
-//! Connections from others: peers that ask, nodes that want to join, and strangers.
+//! Accepts inbound connections from peers, joining nodes and unauthenticated clients.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,15 +22,15 @@ use super::{
 };
 use crate::{NodeId, join::serve, network::Class, tls};
 
-/// Pause after an error of the listening socket.
+/// The delay after an error from the listening socket.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// How long, and for how many bytes, a refused connection stays open so that its alert arrives.
+/// How long, and for how many bytes, a refused connection stays open so that its TLS alert arrives.
 const LINGER: Duration = Duration::from_secs(1);
 const LINGER_BYTES: usize = 64 << 10;
-/// A peer that is not heard for this many times the silence is gone.
+/// An inbound connection is closed after it has been silent for this multiple of the idle timeout.
 const PATIENCE: u32 = 6;
 
-/// A peer's connection, ready for its questions.
+/// An authenticated connection from a peer, ready for requests.
 struct Accepted {
     node: NodeId,
     class: Class,
@@ -38,7 +38,7 @@ struct Accepted {
     stream: TlsStream<TcpStream>,
 }
 
-/// Listens until `stop`; the port is free before `_listening` is dropped.
+/// Accepts connections until `stop` is set. The port is released before `_listening` is dropped.
 pub(super) async fn listen(
     inner: Arc<Inner>,
     _listening: oneshot::Sender<()>,
@@ -65,7 +65,7 @@ pub(super) async fn listen(
     }
 }
 
-/// From the first byte until the other side is known; then its connection runs.
+/// Authenticates the client and then serves its connection.
 async fn greet(
     inner: Arc<Inner>,
     tcp: TcpStream,
@@ -164,7 +164,8 @@ fn refused(inner: &Inner, from: SocketAddr, judge: &Judge, error: &io::Error) {
     }
 }
 
-/// Bytes that nobody reads would turn the end of the connection into a reset, and the alert could be lost.
+/// Drains a refused connection. Closing with unread data would send a reset, which could discard
+/// the TLS alert.
 async fn linger(inner: &Inner, mut tcp: TcpStream) {
     let drained = async {
         tcp.shutdown().await?;
@@ -198,7 +199,7 @@ async fn run(inner: Arc<Inner>, accepted: Accepted, mut stop: watch::Receiver<bo
         doubted: None,
     };
     inner.registry.add(number, live);
-    // what changed while the handshake went on
+    // The trust settings may have changed during the handshake.
     if let Err(verdict) = inner.trust.judge(&shown) {
         control.cut(&verdict.to_string());
     }

@@ -1,4 +1,4 @@
-//! Messages from bytes: parts of several messages may alternate.
+//! Reassembles messages from frames. The frames of several messages may be interleaved.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::frame::{FrameError, HEADER, Header, Kind};
 
-/// A whole message.
+/// A complete message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Message {
     pub(crate) kind: Kind,
@@ -15,13 +15,13 @@ pub(crate) struct Message {
     pub(crate) payload: Bytes,
 }
 
-/// Reserved at the beginning of a message; more only as it arrives.
+/// The capacity reserved when a message begins. More is reserved only as data arrives.
 const FIRST_RESERVE: usize = 256 << 10;
 
-/// Bytes on their way to messages.
+/// Turns a byte stream into messages.
 #[derive(Debug)]
 pub(crate) struct Assembly {
-    /// Most messages that may be incomplete at a time.
+    /// The maximum number of incomplete messages.
     most: usize,
     header: [u8; HEADER],
     have: usize,
@@ -37,7 +37,7 @@ struct Open {
     bytes: BytesMut,
 }
 
-/// The message that the part which arrives belongs to.
+/// The frame being received, and the message to which it belongs.
 #[derive(Debug)]
 struct Current {
     id: u64,
@@ -51,7 +51,8 @@ impl Assembly {
         Self { most, header, have, current, open: HashMap::new() }
     }
 
-    /// Takes from the front of `data` up to the end of one message. Nothing: all was taken.
+    /// Consumes bytes from `data` up to the end of one message. Returns `None` if all bytes were
+    /// consumed without completing a message.
     pub(crate) fn feed(&mut self, data: &mut &[u8]) -> Result<Option<Message>, FrameError> {
         loop {
             if self.current.is_none() && !self.read_header(data)? {
@@ -71,13 +72,14 @@ impl Assembly {
         }
     }
 
-    /// Where the rest of a part belongs, and how long it is; to read into without a copy.
+    /// Returns the buffer and the remaining length of the current frame, so that the caller can
+    /// read into it without copying.
     pub(crate) fn direct(&mut self) -> Option<(&mut BytesMut, usize)> {
         let current = self.current.as_mut()?;
         Some((&mut current.open.bytes, current.left))
     }
 
-    /// `n` bytes were read into what [`Self::direct`] gave.
+    /// Records that `n` bytes were read into the buffer from [`Self::direct_buffer`].
     pub(crate) fn direct_done(&mut self, n: usize) -> Option<Message> {
         if let Some(current) = &mut self.current {
             current.left = current.left.saturating_sub(n);
@@ -85,13 +87,13 @@ impl Assembly {
         self.part_done()
     }
 
-    /// Whether a message is incomplete.
+    /// Returns whether no message is incomplete.
     #[cfg(test)]
     pub(crate) fn is_idle(&self) -> bool {
         self.have == 0 && self.current.is_none() && self.open.is_empty()
     }
 
-    /// Completes the header; false when bytes are missing.
+    /// Reads header bytes. Returns `false` if the header is still incomplete.
     fn read_header(&mut self, data: &mut &[u8]) -> Result<bool, FrameError> {
         let (taken, rest) = data.split_at((HEADER - self.have).min(data.len()));
         self.header[self.have..self.have + taken.len()].copy_from_slice(taken);
@@ -115,7 +117,7 @@ impl Assembly {
                     && open.bytes.len() + left <= total;
                 let mut open = fits.then_some(open).ok_or(FrameError::Parts)?;
                 let have = open.bytes.len();
-                // who has sent that much will send the rest
+                // A peer that has sent this much is expected to send the rest.
                 open.bytes.reserve(if have >= FIRST_RESERVE { total - have } else { left });
                 open
             }

@@ -1,4 +1,5 @@
-//! Questions to one peer in one class: bounded, and known to be handed over or not.
+//! The bounded request queue for one peer and class. It tracks whether each request may have
+//! reached the peer.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -21,7 +22,7 @@ use crate::{
     network::{Class, LinkError, MAX_MESSAGE, Service},
 };
 
-/// Most questions of a class that wait for an answer of one peer.
+/// Returns the maximum number of outstanding requests of a class to one peer.
 pub(crate) fn most_open(class: Class) -> usize {
     match class {
         Class::Raft => 512,
@@ -30,18 +31,17 @@ pub(crate) fn most_open(class: Class) -> usize {
     }
 }
 
-/// Most bytes of questions that wait to be sent, per peer and class.
+/// The maximum size of unsent requests, per peer and class.
 pub(crate) const MAX_QUEUED: usize = 64 << 20;
-/// Bytes that one permit of the bound stands for.
 const UNIT: usize = 1 << 10;
 
-/// Whether there is a connection.
+/// The connection status of a channel.
 #[derive(Clone, Debug)]
 enum Status {
-    /// The first attempt since the last connection is under way.
+    /// The first attempt since the last connection is in progress.
     Connecting,
     Up,
-    /// The last attempt failed; why.
+    /// The last attempt failed for this reason.
     Down(String),
 }
 
@@ -50,18 +50,18 @@ struct State {
     queue: VecDeque<Outgoing>,
     waiting: HashMap<u64, Waiting>,
     next: u64,
-    /// The connection that takes from the queue, and how to wake it.
+    /// The connection that consumes the queue, followed by its waker.
     current: u64,
     waker: Option<Waker>,
 }
 
 struct Waiting {
     reply: oneshot::Sender<Result<Bytes, LinkError>>,
-    /// The connection that has begun to send the question.
+    /// The connection that has started to send the request.
     begun: Option<u64>,
 }
 
-/// See the module.
+/// The requests to one peer in one class.
 pub(crate) struct Channel {
     peer: NodeId,
     state: Mutex<State>,
@@ -87,7 +87,7 @@ impl Channel {
         }
     }
 
-    /// Asks, and waits for the answer at most `patience`.
+    /// Sends a request and waits at most `timeout` for the response.
     pub(crate) async fn ask(
         &self,
         env: &Environment,
@@ -148,7 +148,7 @@ impl Channel {
         Ok(receiver)
     }
 
-    /// Connection `connection` is there and takes the questions from now on.
+    /// Makes `connection` the one that sends new requests.
     pub(crate) fn up(&self, connection: u64) {
         let mut state = self.state.lock();
         state.status = Status::Up;
@@ -156,8 +156,8 @@ impl Channel {
         state.waker = None;
     }
 
-    /// Connection `connection` is gone: what it had begun to send may have been seen. Whether it was the one
-    /// that takes the questions.
+    /// Fails the requests that `connection` had started to send, which the peer may have received.
+    /// Returns whether it was the current connection.
     pub(crate) fn broken(&self, connection: u64, why: &str) -> bool {
         let (lost, current) = {
             let mut state = self.state.lock();
@@ -176,7 +176,7 @@ impl Channel {
         current
     }
 
-    /// No connection can be made: nothing of what waits has been seen.
+    /// Records that no connection can be established, and fails all unsent requests as unreachable.
     pub(crate) fn down(&self, why: &str) {
         let unsent = {
             let mut state = self.state.lock();
@@ -195,7 +195,8 @@ impl Channel {
         }
     }
 
-    /// The next question for `connection` to send. When there is none, `waker` is woken for the next one.
+    /// Returns the next request for `connection` to send. If there is none, `waker` is woken when
+    /// one is queued.
     pub(crate) fn take(&self, connection: u64, waker: &Waker) -> Option<Outgoing> {
         let mut state = self.state.lock();
         if state.current != connection {
@@ -211,7 +212,7 @@ impl Channel {
         None
     }
 
-    /// An answer arrived.
+    /// Delivers a response to its waiting caller.
     pub(crate) fn answered(&self, message: Message) {
         let Some(waiting) = self.state.lock().waiting.remove(&message.id) else { return };
         let text = |payload: &Bytes| reason(&String::from_utf8_lossy(payload)).to_owned();
@@ -231,7 +232,7 @@ impl Channel {
         matches!(self.state.lock().status, Status::Up)
     }
 
-    /// Whether `connection` does not take questions any more and has all its answers.
+    /// Returns whether `connection` has been replaced and has received all its responses.
     pub(crate) fn is_done(&self, connection: u64) -> bool {
         let state = self.state.lock();
         state.current != connection && state.begun(connection).next().is_none()
@@ -245,14 +246,14 @@ impl State {
     }
 }
 
-/// A question that is forgotten when nobody waits for its answer any more.
+/// Removes a pending request when its caller stops waiting.
 struct Asked<'a> {
     channel: &'a Channel,
     id: Option<u64>,
 }
 
 impl Asked<'_> {
-    /// The error for a question whose time is over.
+    /// Returns the error for a request that has timed out.
     fn late(&self, patience: Duration) -> LinkError {
         let peer = self.channel.peer;
         let state = self.channel.state.lock();

@@ -1,5 +1,5 @@
-//! One connection: moves bytes between a TLS stream and a [`Role`]. One task reads and writes, so that a
-//! question and its answer cost few wake-ups.
+//! Moves bytes between a TLS stream and a [`ConnectionRole`]. One task both reads and writes, so
+//! that a request and its response need few wake-ups.
 
 use std::{
     future::Future,
@@ -24,32 +24,34 @@ use super::{
 };
 use crate::{Environment, env::BoxFuture};
 
-/// Bytes that are read at a time.
 const READ: usize = 32 << 10;
-/// Parts from this size on are read to where they belong instead of by way of the buffer.
+/// Frame payloads of at least this size are read directly into their message, bypassing the read
+/// buffer.
 const DIRECT: usize = 8 << 10;
-/// Bytes moved before other tasks get their turn.
+/// The bytes transferred before the task yields.
 const TURN: usize = 256 << 10;
-/// Messages that may be incomplete at a time. More than a sender begins at a time.
+/// The maximum number of incomplete inbound messages. It exceeds the number that a sender
+/// interleaves.
 const MAX_INCOMPLETE: usize = 16;
 
-/// What a connection is for.
+/// The client or server logic of a connection.
 pub(crate) trait Role: Send + Unpin {
-    /// The next message to send; `waker` is woken when there is one later.
+    /// Returns the next message to send. If there is none, `waker` is woken when one is available.
     fn next(&mut self, waker: &Waker) -> Option<Outgoing>;
-    /// A message arrived. It may be answered at once.
+    /// Handles a received message, and optionally returns an immediate reply.
     fn received(&mut self, message: Message) -> Result<Option<Message>, End>;
-    /// Time for a measurement; `heard`: bytes have arrived since the last one.
+    /// Handles a keepalive tick. `heard` says whether bytes have arrived since the previous tick.
     fn tick(&mut self, heard: bool) -> Option<Message>;
-    /// Whether more may be read now; otherwise `next`'s waker is woken when it may.
+    /// Returns whether more input may be read. If not, the waker of `next_outgoing` is woken when
+    /// reading may resume.
     fn wants_input(&self) -> bool {
         true
     }
-    /// Whether a connection that is to be given up has nothing left to do.
+    /// Returns whether a draining connection has no work left.
     fn is_done(&self) -> bool;
 }
 
-/// How a connection ended.
+/// The reason why a connection ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum End {
     #[error("replaced by a newer connection")]
@@ -64,7 +66,7 @@ pub(crate) enum End {
     Protocol(String),
 }
 
-/// Ends a connection from outside.
+/// Lets another task close a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Control {
     cut: Mutex<Option<String>>,
@@ -73,29 +75,30 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// Ends it now.
+    /// Closes the connection immediately.
     pub(crate) fn cut(&self, why: &str) {
         self.cut.lock().get_or_insert_with(|| why.to_owned());
         self.waker.wake();
     }
 
-    /// Ends it once everything that began is done.
+    /// Closes the connection once all started requests have completed.
     pub(crate) fn drain(&self) {
         self.drain.store(true, Ordering::Release);
         self.waker.wake();
     }
 }
 
-/// Times of a connection.
+/// The keepalive settings of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
-    /// How often it ticks.
+    /// The interval between ticks.
     pub(crate) tick: Duration,
-    /// After how many ticks without a byte it ends. Ticks, not time: a machine that was paused ticked once.
+    /// The number of ticks without input after which the connection is closed. Ticks are counted
+    /// instead of time, so that a suspension of the machine counts only once.
     pub(crate) silent: u32,
 }
 
-/// See the module. As a future it runs to the end of the connection.
+/// A future that drives one connection until it closes.
 pub(crate) struct Connection<S, R> {
     env: Environment,
     stream: S,
@@ -146,7 +149,7 @@ where
         }
         let mut moved = 0;
         loop {
-            // a stream that cannot be written to may still hold the reason to read
+            // A stream that fails on writing may still have the reason waiting to be read.
             let written = self.write(cx);
             let read = self.read(cx);
             if let Poll::Ready(Err(end)) = read {
@@ -176,7 +179,7 @@ where
         Poll::Pending
     }
 
-    /// Writes what there is; the number of bytes.
+    /// Writes pending output and returns the number of bytes written.
     fn write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         while self.output.has_room() {
             let Some(outgoing) = self.role.next(cx.waker()) else { break };
@@ -202,7 +205,8 @@ where
         Poll::Ready(Ok(n))
     }
 
-    /// Reads what there is and hands it to the role; the number of bytes.
+    /// Reads available input, passes complete messages to the role, and returns the number of bytes
+    /// read.
     fn read(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, End>> {
         if !self.wants_input() {
             return Poll::Pending;
@@ -234,7 +238,7 @@ where
         Poll::Ready(Ok(n))
     }
 
-    /// Who asks and does not read the answers is not read from either.
+    /// Applies backpressure: input is not read from a peer that does not read its responses.
     fn wants_input(&self) -> bool {
         self.role.wants_input() && !self.output.is_full()
     }
@@ -254,11 +258,12 @@ where
         Ok(())
     }
 
-    /// Pending: nothing to do; an end: the other side is silent.
+    /// Runs the keepalive timer. Returns a close reason if the peer has been idle for too long.
     fn tick(&mut self, cx: &mut Context<'_>) -> Poll<Option<End>> {
         ready!(self.timer.as_mut().poll(cx));
         self.timer = self.env.clock.sleep(self.pace.tick);
-        // what is not read cannot be heard; a host that takes nothing is noticed by TCP_USER_TIMEOUT
+        // The peer does not count as idle while reading is suspended. TCP_USER_TIMEOUT detects a
+        // host that accepts no data.
         let heard = std::mem::take(&mut self.heard) || !self.wants_input();
         self.silent = if heard { 0 } else { self.silent + 1 };
         if self.silent > self.pace.silent {

@@ -1,4 +1,5 @@
-//! Connections to one peer in one class: one is kept, renewed and made again when it breaks.
+//! Maintains the outbound connection to one peer in one class: establishes it, renews it and
+//! reconnects after a failure.
 
 use std::{
     collections::VecDeque,
@@ -34,32 +35,32 @@ use crate::{
     tls::{self, Verdict},
 };
 
-/// Pause before the second attempt to connect; doubled up to the longest.
+/// The delay before the second connection attempt. It doubles up to the maximum backoff.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
-/// Before the next address is tried beside those that have not answered yet.
+/// The delay before the next address is tried in parallel with those that have not responded yet.
 const STAGGER: Duration = Duration::from_millis(250);
-/// How long a connection that was replaced may wait for its last answers.
+/// How long a replaced connection may wait for its last responses.
 const DRAIN: Duration = Duration::from_secs(60);
-/// Pause after being told that this node was removed.
+/// The retry delay after a peer reports that this node was removed.
 const REMOVED_PAUSE: Duration = Duration::from_secs(30);
-/// Connections that only carry large or rare things are measured less often.
+/// Connections of the Raft and bulk classes are pinged less often, by this factor.
 const SLOWER: u32 = 5;
 
-/// A connection that can be used.
+/// An established connection.
 struct Made {
     stream: TlsStream<TcpStream>,
     certificate: CertificateDer<'static>,
 }
 
-/// Why there is none.
+/// The reason why a connection attempt failed.
 #[derive(Debug)]
 struct Failed {
     text: String,
-    /// Nothing listens there: its host is up and its process is not.
+    /// The connection was refused: the host is up, but the process is not.
     refused: bool,
-    /// It says that this node was removed.
+    /// The peer reports that this node was removed.
     removed: bool,
-    /// One of both does not believe the other's certificate: that does not pass by itself.
+    /// One side rejects the other's certificate, which is not a transient failure.
     distrust: bool,
 }
 
@@ -81,12 +82,12 @@ impl Failed {
     }
 }
 
-/// See the module.
+/// The task that keeps one peer connected in one class.
 pub(super) struct Dialer {
     pub(super) inner: Arc<Inner>,
     pub(super) peer: Arc<PeerLinks>,
     pub(super) class: Class,
-    /// Becomes true when the peer is no longer one.
+    /// Becomes true when the link to the peer is stopped.
     pub(super) end: watch::Receiver<bool>,
 }
 
@@ -95,7 +96,7 @@ impl Dialer {
         self.peer.channel(self.class)
     }
 
-    /// Runs until the peer is no longer one.
+    /// Runs until the link to the peer is stopped.
     pub(super) async fn run(self) {
         let mut end = self.end.clone();
         tokio::select! {
@@ -131,7 +132,7 @@ impl Dialer {
         }
     }
 
-    /// Between half of and the whole pause.
+    /// Returns a random delay between half and all of `backoff`.
     fn jittered(&self, pause: Duration) -> Duration {
         let part = self.inner.env.random.u64() % 512;
         pause.mul_f64(0.5 + part as f64 / 1024.0)
@@ -165,7 +166,7 @@ impl Dialer {
         }
     }
 
-    /// Whether that is new.
+    /// Marks the peer as unreachable, and returns whether it was reachable before.
     fn down(&self, why: &str, hint: Option<Hint>) -> bool {
         let new = self.peer.measure.lock().down(self.inner.env.clock.monotonic(), why);
         if new {
@@ -190,7 +191,7 @@ impl Dialer {
         }
     }
 
-    /// Uses a connection, and those that replace it, until one breaks.
+    /// Runs a connection and its renewals until one of them fails.
     async fn keep_one(&self, mut made: Made) -> End {
         let mut old: Option<Arc<Control>> = None;
         loop {
@@ -218,7 +219,8 @@ impl Dialer {
         }
     }
 
-    /// Lets a connection go once its answers are there. Its replacement must take the questions already.
+    /// Closes a connection once its responses have arrived. Its replacement must already be sending
+    /// new requests.
     fn drain(&self, control: Arc<Control>) {
         control.drain();
         let env = self.inner.env.clone();
@@ -273,7 +275,7 @@ impl Dialer {
         (control, done)
     }
 
-    /// Tries all addresses, each a little later than the one before.
+    /// Tries all addresses concurrently, with staggered starts.
     async fn dial(&self) -> Result<Made, Failed> {
         let addresses = self.peer.addresses();
         let mut attempts: FuturesUnordered<_> = addresses
@@ -291,7 +293,7 @@ impl Dialer {
                 Err(failed) => failures.push((address, failed)),
             }
         }
-        // always in the same order, so that what is not new is known
+        // A stable order lets the caller recognise a repeated error message.
         failures.sort_by_key(|(address, _)| *address);
         let text = failures.iter().map(|(address, failed)| format!("{address}: {}", failed.text));
         let text = text.collect::<Vec<_>>().join("; ");
@@ -320,7 +322,7 @@ impl Dialer {
         let judge = Judge::new(&inner.trust, Some(self.peer.node));
         let config = judge::to_node(&inner.trust, Arc::clone(&judge))
             .map_err(|error| Failed::new(error.to_string()))?;
-        // not sent; nodes are known by number and key
+        // The name is not sent. Nodes are identified by id and key.
         let name = ServerName::try_from("node.invalid").map_err(|e| Failed::new(e.to_string()))?;
         let stream = TlsConnector::from(Arc::new(config)).connect(name, tcp).await;
         let stream = stream.map_err(|error| match judge.outcome() {
@@ -350,7 +352,7 @@ impl Dialer {
             to: self.peer.node.0,
             class: hello::number_of(self.class),
         };
-        // when it does not want us, the reason is there to read, whatever became of our bytes
+        // If the peer refuses the connection, its reason can be read even if sending failed.
         let sent = hello::send(stream, Kind::Hello, &ours.encode()).await;
         let received = hello::receive(stream).await;
         received.or_else(|error| sent.map_err(HelloError::from).and(Err(error)))

@@ -1,44 +1,45 @@
-//! Bytes of frames.
+//! The wire format of links.
 //!
-//! A message crosses in parts, so that a large one delays no other. Each part is one frame: length of the part
-//! (4 bytes, big endian), length of the whole message (4), number of the question (8), kind (1), service (1),
-//! zero (2), then the part. The first frame in each direction is [`Kind::Hello`].
+//! A message is split into frames, so that a large message does not delay others. A frame consists
+//! of the length of its payload (4 bytes, big-endian), the length of the whole message (4), the
+//! request id (8), the kind (1), the service (1), zero (2) and the payload. The first frame in each
+//! direction is [`FrameKind::Hello`].
 
 use crate::network::MAX_MESSAGE;
 
-/// Version of what this file describes.
+/// The version of the frame format.
 pub(crate) const VERSION: u8 = 1;
-/// Bytes in front of each part.
 pub(crate) const HEADER: usize = 20;
-/// Largest part in bytes.
+/// The maximum payload of a frame in bytes.
 pub(crate) const MAX_PART: usize = 64 << 10;
-/// Largest payload of a hello, a ping or another frame that is not about a question, in bytes.
+/// The maximum payload in bytes of a control frame, such as a hello or a ping.
 pub(crate) const MAX_CONTROL: usize = 1024;
 
-/// What a frame is. Numbers that a program does not know are answered with [`Kind::Unknown`].
+/// The type of a frame. A server replies to an unrecognised type with [`FrameKind::Unknown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// First frame of each side: [`Hello`].
+    /// The first frame of each side, which carries a [`Hello`].
     Hello,
-    /// A question for a service.
+    /// A request to a service.
     Question,
-    /// The answer.
+    /// The response to a request.
     Answer,
-    /// The service cannot answer; the payload says why (UTF-8).
+    /// The service refused the request. The payload is the reason (UTF-8).
     Refused,
-    /// Too many questions are open; the service has not seen this one.
+    /// Too many requests are outstanding. The service has not seen this one.
     Busy,
-    /// The frame with this number had a kind that is not known here.
+    /// The receiver does not recognise the type of the frame with this id.
     Unknown,
-    /// Asks for a pong.
+    /// Requests a pong.
     Ping,
-    /// Answers a ping: the wall clock in milliseconds (8 bytes).
+    /// The reply to a ping. The payload is the wall-clock time in milliseconds (8 bytes).
     Pong,
-    /// Sent while bytes arrive, so that the sender of something long knows.
+    /// Sent while bytes are arriving, so that the sender of a long message knows that the receiver
+    /// is alive.
     Alive,
-    /// The connection ends; the payload says why (UTF-8).
+    /// The connection is closing. The payload is the reason (UTF-8).
     Close,
-    /// Of a newer program.
+    /// A type from a newer release.
     Other(u8),
 }
 
@@ -70,7 +71,6 @@ impl From<Kind> for u8 {
     }
 }
 
-/// What stands in front of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) part: u32,
@@ -80,7 +80,7 @@ pub(crate) struct Header {
     pub(crate) service: u8,
 }
 
-/// What no program sends: the connection ends.
+/// A protocol violation, which closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
     #[error("a part of {0} bytes")]
@@ -106,7 +106,7 @@ impl Header {
         bytes
     }
 
-    /// Reads a header and checks its lengths.
+    /// Decodes a header and validates its lengths.
     pub(crate) fn decode(bytes: &[u8; HEADER]) -> Result<Self, FrameError> {
         let word = |at: usize| {
             bytes[at..at + 4].iter().fold(0u32, |sum, byte| sum << 8 | u32::from(*byte))
@@ -131,10 +131,10 @@ impl Header {
     }
 }
 
-/// Longest text of a refusal in bytes; what is longer is cut.
+/// The maximum length of a refusal's reason in bytes.
 pub(crate) const MAX_REASON: usize = 16 << 10;
 
-/// A text, cut where it is too long for a refusal.
+/// Truncates `text` to [`MAX_REASON_LEN`] bytes at a character boundary.
 pub(crate) fn reason(text: &str) -> &str {
     let mut end = text.len().min(MAX_REASON);
     while !text.is_char_boundary(end) {
@@ -144,7 +144,6 @@ pub(crate) fn reason(text: &str) -> &str {
 }
 
 impl Kind {
-    /// Largest message of this kind.
     fn largest(self) -> usize {
         match self {
             Self::Question | Self::Answer | Self::Refused | Self::Other(_) => MAX_MESSAGE,
@@ -153,18 +152,18 @@ impl Kind {
     }
 }
 
-/// What both sides say first. Bytes behind what is known are left for later versions.
+/// The first message of each side. Trailing bytes are ignored, and reserved for later versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Hello {
-    /// Version of the frames.
+    /// The version of the frame format.
     pub(crate) version: u8,
-    /// Highest level that the program knows.
+    /// The highest level that the sender supports.
     pub(crate) level: u32,
-    /// Who speaks.
+    /// The sender's node id.
     pub(crate) from: u64,
-    /// Whom it takes the other for.
+    /// The node id that the sender expects the receiver to have.
     pub(crate) to: u64,
-    /// Which traffic the connection is for.
+    /// The traffic class of the connection.
     pub(crate) class: u8,
 }
 

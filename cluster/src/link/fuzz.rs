@@ -1,4 +1,4 @@
-//! Any bytes as what a node sends. Panics where a promise does not hold.
+//! Fuzz targets for link frames. They panic if an invariant is violated.
 
 use std::io::IoSlice;
 
@@ -9,10 +9,9 @@ use super::{
 };
 use crate::network::MAX_MESSAGE;
 
-/// Messages that may be incomplete at a time.
 const INCOMPLETE: usize = 16;
 
-/// All whole messages at the front of `bytes`, which arrive in pieces.
+/// Feeds `bytes` in chunks, and returns the complete messages up to the first error.
 fn messages(bytes: &[u8], piece: usize) -> (Vec<Message>, Result<(), FrameError>) {
     let (mut assembly, mut messages) = (Assembly::new(INCOMPLETE), Vec::new());
     for mut data in bytes.chunks(piece) {
@@ -40,7 +39,7 @@ fn written(message: &Message) -> Vec<u8> {
     bytes
 }
 
-/// Frames: the same messages however the bytes arrive, none too large, and each is written so that it is read the same.
+/// Checks that the messages do not depend on the chunk size, respect the size limit and round-trip.
 pub(crate) fn frames(data: &[u8]) {
     let Some((piece, bytes)) = data.split_first() else { return };
     let (whole, end) = messages(bytes, bytes.len().max(1));
@@ -52,7 +51,7 @@ pub(crate) fn frames(data: &[u8]) {
     }
 }
 
-/// A hello: what is known of it is written as it was.
+/// Checks that the known fields of a hello encode to the original bytes.
 pub(crate) fn hello(data: &[u8]) {
     if let Ok(hello) = Hello::decode(data) {
         assert!(data.starts_with(&hello.encode()));

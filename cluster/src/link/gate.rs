@@ -1,4 +1,4 @@
-//! Connections whose other side is not known yet: few, and strangers push out only each other.
+//! Limits the connections that are not authenticated yet. They can evict only each other.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -9,12 +9,13 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// Most of them. Each may hold about 64 KiB.
+/// The maximum number of unauthenticated connections. Each may hold about 64 KiB.
 pub(crate) const MAX_UNKNOWN: usize = 256;
-/// Most of them from one address (IPv6: from one /64).
+/// The maximum number of unauthenticated connections from one address (for IPv6, one /64).
 pub(crate) const MAX_OF_ADDRESS: usize = 64;
 
-/// See the module. When it is full, the oldest has to go: whoever is known soon has long gone through.
+/// Tracks unauthenticated connections. At the limit the oldest is evicted, because a legitimate
+/// peer completes its handshake long before that.
 #[derive(Debug, Default)]
 pub(crate) struct Gate {
     state: Mutex<State>,
@@ -27,17 +28,17 @@ struct State {
     counts: HashMap<IpAddr, usize>,
 }
 
-/// A place in the gate, until it is dropped.
+/// A slot in the limiter, which is released on drop.
 #[derive(Debug)]
 pub(crate) struct Pass {
     gate: Arc<Gate>,
     number: u64,
-    /// Completes when the place is needed for somebody else.
+    /// Completes when the slot is reassigned to a newer connection.
     pub(crate) pushed_out: oneshot::Receiver<()>,
 }
 
 impl Gate {
-    /// Lets a connection from `address` in.
+    /// Admits a connection from `address`, evicting an older one if necessary.
     pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Pass {
         let address = network(address);
         let (sender, pushed_out) = oneshot::channel();
@@ -82,7 +83,7 @@ impl Drop for Pass {
     }
 }
 
-/// What counts as one address.
+/// Returns the key under which an address is counted: the IPv4 address or the IPv6 /64.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => Ipv6Addr::from(u128::from(v6) >> 64 << 64).into(),

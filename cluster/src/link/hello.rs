@@ -1,4 +1,4 @@
-//! The first frames of both sides, read without taking a byte of what follows.
+//! Exchanges the first frame of each side, without consuming any bytes that follow it.
 
 use std::io;
 
@@ -7,19 +7,19 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use super::frame::{FrameError, HEADER, Header, Hello, Kind, VERSION};
 use crate::network::Class;
 
-/// Why there was no hello.
+/// An error from exchanging hellos.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HelloError {
     #[error("{}", crate::tls::explain(.0))]
     Io(#[from] io::Error),
     #[error("it sent what no program sends: {0}")]
     Frame(#[from] FrameError),
-    /// The other side says why it does not want the connection.
+    /// The peer refused the connection for this reason.
     #[error("{0}")]
     Closed(String),
 }
 
-/// The number of a class in a hello.
+/// Returns the number that represents a class in a hello.
 pub(super) fn number_of(class: Class) -> u8 {
     match class {
         Class::Raft => 0,
@@ -32,7 +32,7 @@ fn class_of(number: u8) -> Option<Class> {
     [Class::Raft, Class::Request, Class::Bulk].get(usize::from(number)).copied()
 }
 
-/// What the answering side makes of a hello: the class, or why not.
+/// Validates a hello on the accepting side. Returns its class, or the reason for refusing it.
 pub(super) fn judge(hello: &Hello, from: u64, own: u64) -> Result<Class, String> {
     if hello.version != VERSION {
         return Err(format!("version {} of the protocol; this is {VERSION}", hello.version));
@@ -43,7 +43,7 @@ pub(super) fn judge(hello: &Hello, from: u64, own: u64) -> Result<Class, String>
     class_of(hello.class).ok_or_else(|| format!("class {} is not known here", hello.class))
 }
 
-/// Sends one frame that is not about a question.
+/// Sends one control frame.
 pub(super) async fn send<S: AsyncWrite + Unpin>(
     stream: &mut S,
     kind: Kind,
@@ -55,7 +55,7 @@ pub(super) async fn send<S: AsyncWrite + Unpin>(
     stream.flush().await
 }
 
-/// Reads the other side's hello.
+/// Reads the peer's hello.
 pub(super) async fn receive<S: AsyncRead + Unpin>(stream: &mut S) -> Result<Hello, HelloError> {
     let mut header = [0; HEADER];
     stream.read_exact(&mut header).await?;

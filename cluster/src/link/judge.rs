@@ -1,4 +1,5 @@
-//! TLS of links: 1.3 only, nothing is resumed, both sides are checked by [`Trust`].
+//! The TLS configuration of links: TLS 1.3 only, no session resumption, and both sides verified by
+//! [`TrustStore`].
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use crate::{
     tls::{JOIN, NODE, Verdict, no_older_tls, provider, schemes, signature},
 };
 
-/// Judges the other side of one connection.
+/// Verifies the peer's certificate on one connection.
 #[derive(Debug)]
 pub(super) struct Judge {
     trust: Arc<Trust>,
@@ -33,12 +34,12 @@ pub(super) struct Judge {
 }
 
 impl Judge {
-    /// For a connection to `expected`, or from anybody.
+    /// Creates a verifier that accepts only `expected`, or any trusted node if it is `None`.
     pub(super) fn new(trust: &Arc<Trust>, expected: Option<NodeId>) -> Arc<Self> {
         Arc::new(Self { trust: Arc::clone(trust), expected, outcome: Mutex::default() })
     }
 
-    /// Who the other side is, once it was judged.
+    /// Returns the result of the verification, once it has run.
     pub(super) fn outcome(&self) -> Option<Result<NodeId, Verdict>> {
         self.outcome.lock().clone()
     }
@@ -90,7 +91,7 @@ impl ServerCertVerifier for Judge {
 
 impl ClientCertVerifier for Judge {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // strangers are not told the name of the cluster
+        // Unauthenticated clients must not learn the name of the cluster.
         &[]
     }
 
@@ -126,7 +127,7 @@ impl ClientCertVerifier for Judge {
     }
 }
 
-/// For connections to other nodes.
+/// Builds the configuration for connections to other nodes.
 pub(super) fn to_node(trust: &Trust, judge: Arc<Judge>) -> Result<ClientConfig, Error> {
     let builder = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_protocol_versions(&[&TLS13])?
@@ -140,7 +141,7 @@ pub(super) fn to_node(trust: &Trust, judge: Arc<Judge>) -> Result<ClientConfig, 
     Ok(config)
 }
 
-/// For connections from other nodes.
+/// Builds the configuration for connections from other nodes.
 pub(super) fn from_node(trust: &Trust, judge: Arc<Judge>) -> Result<ServerConfig, Error> {
     let builder = ServerConfig::builder_with_provider(Arc::new(provider()))
         .with_protocol_versions(&[&TLS13])?
@@ -149,7 +150,7 @@ pub(super) fn from_node(trust: &Trust, judge: Arc<Judge>) -> Result<ServerConfig
     Ok(server(config, NODE))
 }
 
-/// For connections from nodes that want to join.
+/// Builds the configuration for connections from joining nodes.
 pub(super) fn from_joiner(trust: &Trust) -> Result<ServerConfig, Error> {
     let builder = ServerConfig::builder_with_provider(Arc::new(provider()))
         .with_protocol_versions(&[&TLS13])?
@@ -160,7 +161,7 @@ pub(super) fn from_joiner(trust: &Trust) -> Result<ServerConfig, Error> {
 
 fn server(mut config: ServerConfig, protocol: &[u8]) -> ServerConfig {
     config.alpn_protocols = vec![protocol.to_vec()];
-    // a session that is resumed would not be judged again
+    // A resumed session would skip certificate verification.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     config

@@ -1,13 +1,12 @@
-//! How a peer is reached: what its pings showed.
+//! The reachability, round-trip time and clock offset of a peer, as measured by pings.
 
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{NodeId, Timestamp, network::PeerState};
 
-/// Measurements that count.
 const SAMPLES: usize = 9;
 
-/// State of a peer.
+/// The measurements of one peer.
 #[derive(Debug)]
 pub(crate) struct Measure {
     node: NodeId,
@@ -23,18 +22,18 @@ impl Measure {
         Self { node, samples, reachable: false, since: now, problem }
     }
 
-    /// A pong arrived: `theirs` is the other node's wall clock when it answered, in milliseconds.
+    /// Records a pong. `theirs` is the peer's wall-clock time when it replied, in milliseconds.
     pub(crate) fn sample(&mut self, round_trip: Duration, theirs: Option<u64>, ours: Timestamp) {
         if self.samples.len() >= SAMPLES {
             self.samples.pop_front();
         }
-        // it answered about half a round trip ago
+        // The peer replied about half a round trip ago.
         let middle = ours.0.saturating_sub(round_trip.as_millis() as u64 / 2);
         let difference = theirs.map(|theirs| (theirs as i64).saturating_sub(middle as i64));
         self.samples.push_back((round_trip, difference));
     }
 
-    /// It answers. Whether that is new.
+    /// Marks the peer as reachable, and returns whether that is a change.
     pub(crate) fn up(&mut self, now: Duration) -> bool {
         let new = !self.reachable;
         if new {
@@ -43,7 +42,7 @@ impl Measure {
         new
     }
 
-    /// It does not answer. Whether that is new.
+    /// Marks the peer as unreachable, and returns whether that is a change.
     pub(crate) fn down(&mut self, now: Duration, why: &str) -> bool {
         let new = self.reachable;
         if new {
@@ -54,21 +53,22 @@ impl Measure {
         new
     }
 
-    /// Why it does not answer.
+    /// Returns the reason why the peer is unreachable.
     pub(crate) fn problem(&self) -> Option<&String> {
         self.problem.as_ref()
     }
 
-    /// For everybody.
+    /// Returns the public summary of the measurements.
     pub(crate) fn state(&self) -> PeerState {
         let mut sorted: Vec<Duration> = self.samples.iter().map(|(trip, _)| *trip).collect();
         sorted.sort_unstable();
-        // the fastest measurement says most about the clock
+        // The fastest sample gives the most accurate clock offset.
         let fastest = self.samples.iter().min_by_key(|(trip, _)| *trip);
         PeerState {
             node: self.node,
             reachable: self.reachable,
-            // the lower quarter: what waited while a line was dark is answered late all at once
+            // The lower quartile is used, because pings that were queued during an outage are all
+            // answered late.
             round_trip: sorted.get(sorted.len() / 4).copied(),
             since: self.since,
             clock_difference: fastest.and_then(|(_, difference)| *difference),

@@ -1,4 +1,4 @@
-//! Messages to bytes: several large ones alternate, small ones go together.
+//! Encodes messages as frames. Large messages are interleaved, and small ones are coalesced.
 
 use std::{collections::VecDeque, io::IoSlice};
 
@@ -10,18 +10,19 @@ use super::{
     frame::{HEADER, Header, MAX_PART},
 };
 
-/// Messages that are sent in turns.
+/// The maximum number of messages that are sent in round-robin order.
 const TURNS: usize = 8;
-/// Bytes that are prepared at a time.
+/// The number of bytes that are encoded at a time.
 const BATCH: usize = 128 << 10;
-/// Prepared bytes from which on nothing is read that could be answered with more.
+/// The amount of encoded output at which the connection stops reading, because input could produce
+/// more replies.
 const FULL: usize = 4 * BATCH;
-/// Parts up to this size are copied behind each other; larger ones are written from where they are.
+/// Payloads up to this size are copied into one buffer. Larger ones are written in place.
 const SMALL: usize = 4 << 10;
-/// Most slices in one write.
+/// The maximum number of slices in one vectored write.
 pub(crate) const SLICES: usize = 32;
 
-/// A message on its way out, with what it holds of a bound until its last byte is written.
+/// An outbound message, with the queue permit that it holds until its last frame is encoded.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     pub(crate) message: Message,
@@ -35,7 +36,7 @@ impl From<Message> for Outgoing {
     }
 }
 
-/// Messages that have begun, and bytes to write.
+/// The partly sent messages and the encoded bytes of a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     turns: VecDeque<(Outgoing, usize)>,
@@ -45,28 +46,28 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Whether another message can begin.
+    /// Returns whether another message can be started.
     pub(crate) fn has_room(&self) -> bool {
         self.turns.len() < TURNS && self.bytes < BATCH
     }
 
-    /// Whether answers that are given at once must wait too.
+    /// Returns whether the buffer is too full even for immediate replies.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes >= FULL
     }
 
-    /// Begins a message. What is small and urgent may be pushed at any time.
+    /// Starts sending a message. Small, urgent messages may be pushed at any time.
     pub(crate) fn push(&mut self, message: impl Into<Outgoing>) {
         self.turns.push_back((message.into(), 0));
         if self.turns.len() == 1 || self.turns.back().is_some_and(|(new, _)| is_small(new)) {
-            // a small one overtakes the rest of large ones
+            // A small message overtakes the remaining frames of large ones.
             if let Some(new) = self.turns.pop_back() {
                 self.part(new);
             }
         }
     }
 
-    /// Prepares more bytes.
+    /// Encodes more frames, up to the batch size.
     pub(crate) fn fill(&mut self) {
         while self.bytes < BATCH {
             let Some(turn) = self.turns.pop_front() else { return };
@@ -74,7 +75,7 @@ impl Output {
         }
     }
 
-    /// Writes the next part of a message to the bytes; what is left of it goes to the end of the turns.
+    /// Encodes the next frame of a message, and requeues the remainder at the back.
     fn part(&mut self, (outgoing, at): (Outgoing, usize)) {
         let Message { kind, service, id, payload } = &outgoing.message;
         let part = payload.slice(at..payload.len().min(at + MAX_PART));
@@ -99,7 +100,7 @@ impl Output {
         }
     }
 
-    /// What to write next. Empty: there is nothing.
+    /// Fills `slices` with the bytes to write next, and returns the number of slices used.
     pub(crate) fn slices<'a>(&'a mut self, slices: &mut [IoSlice<'a>; SLICES]) -> usize {
         if !self.small.is_empty() {
             self.ready.push_back(self.small.split().freeze());
@@ -112,7 +113,7 @@ impl Output {
         count
     }
 
-    /// `n` bytes were written.
+    /// Discards `n` bytes that have been written.
     pub(crate) fn written(&mut self, mut n: usize) {
         self.bytes = self.bytes.saturating_sub(n);
         while let Some(front) = self.ready.front_mut() {
@@ -126,7 +127,7 @@ impl Output {
         }
     }
 
-    /// Whether everything that began has been written.
+    /// Returns whether all started messages have been written.
     pub(crate) fn is_empty(&self) -> bool {
         self.turns.is_empty() && self.ready.is_empty() && self.small.is_empty()
     }

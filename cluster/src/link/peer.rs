@@ -1,4 +1,4 @@
-//! What belongs to one peer.
+//! The per-peer state of the links.
 
 use std::sync::{
     Arc,
@@ -13,21 +13,21 @@ use crate::{NodeId, network::Class};
 
 const CLASSES: [Class; 3] = [Class::Raft, Class::Request, Class::Bulk];
 
-/// See the module.
+/// The channels, addresses and measurements of one peer.
 pub(super) struct PeerLinks {
     pub(super) node: NodeId,
     addresses: Mutex<Vec<String>>,
     channels: [Arc<Channel>; 3],
     pub(super) measure: Arc<Mutex<Measure>>,
-    /// The level that it says it knows; zero: not known.
+    /// The highest level that the peer advertises, or zero if it is unknown.
     pub(super) level: AtomicU32,
-    /// Tries to connect at once, per class.
+    /// Interrupts the reconnection backoff, per class.
     pub(super) redial: [Notify; 3],
     end: watch::Sender<bool>,
 }
 
 impl PeerLinks {
-    /// Begins to connect to a peer.
+    /// Starts connecting to a peer.
     pub(super) fn start(inner: &Arc<Inner>, peer: &Peer) -> Arc<Self> {
         let links = Arc::new(Self {
             node: peer.node,
@@ -60,7 +60,7 @@ impl PeerLinks {
         self.addresses.lock().clone()
     }
 
-    /// Other addresses count from the next attempt on, which comes at once if they are new.
+    /// Sets the addresses for the next connection attempt. A change skips the backoff.
     pub(super) fn set_addresses(&self, addresses: &[String]) {
         let mut current = self.addresses.lock();
         if *current != addresses {
@@ -70,7 +70,7 @@ impl PeerLinks {
         }
     }
 
-    /// Connects at once where it waits to try again.
+    /// Wakes the dialers that are waiting to retry.
     pub(super) fn try_now(&self) {
         for redial in &self.redial {
             redial.notify_waiters();
@@ -86,7 +86,7 @@ impl PeerLinks {
         self.channels.iter().all(|channel| channel.is_up())
     }
 
-    /// Ends all connections to it.
+    /// Closes all outbound connections to the peer.
     pub(super) fn stop(&self) {
         self.end.send_replace(true);
     }

@@ -1,4 +1,5 @@
-//! Live connections, so that those which are not believed any more can be renewed or cut.
+//! Tracks open connections, so that those whose certificate becomes invalid can be renewed or
+//! closed.
 
 use std::{
     collections::BTreeMap,
@@ -16,25 +17,25 @@ use tokio::sync::Notify;
 use super::{connection::Control, trust::Trust};
 use crate::{NodeId, network::Class, tls::Verdict};
 
-/// How long a connection whose certificate counts no more may go on while a new one is made.
+/// How long a connection with an invalid certificate may stay open while a replacement is
+/// established.
 pub(crate) const GRACE: Duration = Duration::from_secs(10);
-/// Most connections of a class that one node may have open to this one; the oldest is cut.
+/// The maximum number of inbound connections per peer and class. The oldest is closed first.
 const MAX_ACCEPTED: usize = 4;
 
-/// One live connection.
 pub(crate) struct Live {
     pub(crate) node: NodeId,
     pub(crate) class: Class,
-    /// What the other side showed.
+    /// The certificate that the peer presented.
     pub(crate) certificate: CertificateDer<'static>,
     pub(crate) control: Arc<Control>,
-    /// Asks for a new connection in its place; nothing when the other side made this one.
+    /// Requests a replacement connection. `None` for an inbound connection.
     pub(crate) renew: Option<Arc<Notify>>,
-    /// Since when its certificate does not count.
+    /// The time at which the certificate was first found invalid.
     pub(crate) doubted: Option<Duration>,
 }
 
-/// See the module.
+/// All open connections of a node.
 #[derive(Default)]
 pub(crate) struct Registry {
     next: AtomicU64,
@@ -42,7 +43,7 @@ pub(crate) struct Registry {
 }
 
 impl Registry {
-    /// A number for a connection.
+    /// Allocates a connection id.
     pub(crate) fn number(&self) -> u64 {
         self.next.fetch_add(1, Ordering::Relaxed) + 1
     }
@@ -67,7 +68,7 @@ impl Registry {
         self.live.lock().remove(&number);
     }
 
-    /// Judges all connections again.
+    /// Verifies the certificates of all connections again.
     pub(crate) fn check(&self, trust: &Trust, now: Duration) {
         let mut all = self.live.lock();
         for live in all.values_mut() {
@@ -91,12 +92,12 @@ impl Registry {
         self.live.lock().is_empty()
     }
 
-    /// Whether some go on only because a new one may replace them in time.
+    /// Returns whether any connection is in its grace period.
     pub(crate) fn has_doubts(&self) -> bool {
         self.live.lock().values().any(|live| live.doubted.is_some())
     }
 
-    /// Renews all connections that this node made.
+    /// Renews all outbound connections.
     pub(crate) fn renew(&self) {
         for live in self.live.lock().values() {
             if let Some(renew) = &live.renew {
@@ -105,7 +106,7 @@ impl Registry {
         }
     }
 
-    /// Cuts the connections that this node made to `node`, all or but one class.
+    /// Closes the outbound connections to `node`, apart from those of the class `except`.
     pub(crate) fn cut(&self, node: NodeId, but: Option<Class>, why: &str) {
         for live in self.live.lock().values() {
             if live.node == node && live.renew.is_some() && Some(live.class) != but {
@@ -114,7 +115,7 @@ impl Registry {
         }
     }
 
-    /// Cuts everything.
+    /// Closes all connections.
     pub(crate) fn cut_all(&self, why: &str) {
         for live in self.live.lock().values() {
             live.control.cut(why);

@@ -1,4 +1,5 @@
-//! What the two ends of a connection do with messages: one asks, one answers.
+//! The message handling of the two ends of a connection: the client sends requests, and the server
+//! responds.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,23 +27,23 @@ use crate::{
     network::{Class, Handler, MAX_MESSAGE, Service},
 };
 
-/// Set in the numbers of pings, so that no question has the same.
+/// The bit that is set in ping ids, so that they never collide with request ids.
 const PING: u64 = 1 << 63;
-/// Number of what needs none.
+/// The id of a message that needs none.
 const NONE: u64 = u64::MAX;
-/// Most pings whose answers are waited for.
+/// The maximum number of outstanding pings.
 const MAX_PINGS: usize = 16;
 
 fn control(kind: Kind, id: u64, payload: impl Into<Bytes>) -> Message {
     Message { kind, service: 0, id, payload: payload.into() }
 }
 
-/// The end that asks.
+/// The end that sends requests.
 pub(super) struct Asker {
     pub(super) env: Environment,
     pub(super) number: u64,
     pub(super) channel: Arc<Channel>,
-    /// Where measurements go.
+    /// Receives the ping measurements, if this connection records them.
     pub(super) measure: Option<Arc<Mutex<Measure>>>,
     pub(super) pings: VecDeque<(u64, Duration)>,
     pub(super) next_ping: u64,
@@ -73,7 +74,8 @@ impl Role for Asker {
             Kind::Close => {
                 return Err(End::Closed(String::from_utf8_lossy(&message.payload).into_owned()));
             }
-            // of a newer program; answering it could go on for ever
+            // The frame is a keepalive or comes from a newer release. Replying to it could cause an
+            // endless exchange.
             _ => {}
         }
         Ok(None)
@@ -94,10 +96,10 @@ impl Role for Asker {
     }
 }
 
-/// Who answers which questions.
+/// The request handlers, by service.
 pub(super) type Handlers = RwLock<BTreeMap<Service, Arc<dyn Handler>>>;
 
-/// The end that answers.
+/// The end that handles requests.
 pub(super) struct Answerer {
     pub(super) env: Environment,
     pub(super) from: NodeId,
@@ -107,7 +109,7 @@ pub(super) struct Answerer {
     pub(super) ponged: bool,
 }
 
-/// Answers that wait to be sent.
+/// The responses that are waiting to be sent.
 #[derive(Default)]
 pub(super) struct Answers {
     running: AtomicUsize,
@@ -135,7 +137,7 @@ impl Answers {
     }
 }
 
-/// Counts a question as answered, also when its handler panics.
+/// Decrements the count of running requests on drop, even if the handler panics.
 struct Running(Arc<Answers>);
 
 impl Drop for Running {
@@ -145,7 +147,8 @@ impl Drop for Running {
 }
 
 impl Answerer {
-    /// Hands a question to its service. An answer at once: it was not handed over.
+    /// Passes a request to its service. Returns an immediate reply if the request was not
+    /// dispatched.
     fn question(&self, message: Message) -> Option<Message> {
         let Message { service, id, payload, .. } = message;
         let Some(handler) = self.handlers.read().get(&Service(service)).cloned() else {

@@ -1,14 +1,15 @@
-//! Options of the sockets.
+//! Socket options for links.
 
 use nix::sys::socket::{setsockopt, sockopt::TcpUserTimeout};
 use tokio::net::TcpStream;
 
 use super::Timing;
 
-/// Bytes that the other host does not acknowledge break a connection after this many times the silence.
+/// Unacknowledged data breaks a connection after this multiple of the idle timeout.
 const UNACKNOWLEDGED: u32 = 4;
 
-/// No delay for small frames, and a bound for bytes that the other host does not acknowledge.
+/// Sets `TCP_NODELAY` for small frames, and `TCP_USER_TIMEOUT` to bound how long data may stay
+/// unacknowledged.
 pub(super) fn prepare(tcp: &TcpStream, timing: &Timing) {
     if let Err(error) = tcp.set_nodelay(true) {
         tracing::debug!(target: "debug", %error, "TCP_NODELAY");

@@ -1,4 +1,4 @@
-//! Whom this node believes, and what it shows itself.
+//! The peers that this node trusts, and the certificates that it presents.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::{
     tls::{Verdict, provider},
 };
 
-/// See the module.
+/// The trusted CAs, the pinned peer keys and this node's own certificate.
 pub(crate) struct Trust {
     env: Environment,
     pub(crate) id: NodeId,
@@ -28,9 +28,10 @@ struct State {
     roots: Arc<RootCertStore>,
     authorities: Vec<Vec<u8>>,
     certificate: Vec<u8>,
-    /// Shown to nodes: the certificate.
+    /// The chain presented to members: only the node certificate.
     shown: Arc<CertifiedKey>,
-    /// Shown to new nodes, which know the fingerprint of an authority only: all authorities too.
+    /// The chain presented to joining nodes. It includes all CA certificates, because those nodes
+    /// know only a CA fingerprint.
     shown_at_door: Arc<CertifiedKey>,
     peers: BTreeMap<NodeId, Peer>,
 }
@@ -76,7 +77,7 @@ impl Trust {
         Ok(())
     }
 
-    /// Whether something changed.
+    /// Replaces the peers, and returns whether they have changed.
     pub(crate) fn set_peers(&self, peers: &BTreeMap<NodeId, Peer>) -> bool {
         let mut state = self.state.write();
         let changed = state.peers != *peers;
@@ -94,13 +95,13 @@ impl Trust {
         Arc::clone(&self.state.read().shown_at_door)
     }
 
-    /// Whom a certificate is for, if it is believed now.
+    /// Verifies a certificate against the current trust settings, and returns its node id.
     pub(crate) fn judge(&self, certificate: &CertificateDer<'_>) -> Result<NodeId, Verdict> {
         let roots = Arc::clone(&self.state.read().roots);
         let Identified { node, key } = identify(certificate, &roots, self.env.clock.now())?;
         let state = self.state.read();
         match state.peers.get(&node) {
-            // whoever has the key of a removed node may know that it was removed, and nobody else
+            // Only the holder of a removed node's key may learn that the node was removed.
             Some(peer) if peer.key != key => Err(Verdict::OtherKey(node)),
             Some(peer) if peer.removed => Err(Verdict::Removed(node)),
             Some(_) => Ok(node),

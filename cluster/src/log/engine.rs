@@ -1,4 +1,4 @@
-//! The segmented log as its users see it.
+//! The caller-facing side of the segmented log.
 
 use std::{
     collections::HashMap,
@@ -25,13 +25,13 @@ use super::{
 };
 use crate::{Environment, GroupId, OpenError};
 
-/// Category of the log's own messages.
+/// The tracing target of the log's messages.
 pub(super) const TARGET: &str = "operation";
 
-/// What callers and the writer share.
+/// The state that callers and the writer share.
 pub(super) struct Shared {
     groups: Mutex<HashMap<GroupId, GroupLog>>,
-    /// Commit positions that wait for the next write.
+    /// The commit positions that are waiting for the next write.
     committed: Mutex<HashMap<GroupId, Bytes>>,
     files: Files,
     marks: Arc<Marks>,
@@ -89,7 +89,7 @@ impl Shared {
     }
 }
 
-/// Own segmented log. See `docs/decisions/0001-own-segmented-log.md`.
+/// The segmented write-ahead log. See `docs/decisions/0001-own-segmented-log.md`.
 pub(crate) struct SegmentedLog {
     shared: Arc<Shared>,
     queue: UnboundedSender<Op>,
@@ -98,7 +98,7 @@ pub(crate) struct SegmentedLog {
 }
 
 impl SegmentedLog {
-    /// Opens the log in `folder`, creating it if need be, and starts its writer. Blocks.
+    /// Opens or creates the log in `dir`, and starts its writer. Blocks.
     pub(crate) fn open(
         env: &Environment,
         folder: &Path,
@@ -134,7 +134,7 @@ impl SegmentedLog {
         Ok(Self { shared, queue, options, stamps: AtomicU64::new(1) })
     }
 
-    /// Syncs so far.
+    /// Returns the number of syncs so far.
     #[cfg(test)]
     pub(crate) fn syncs(&self) -> u64 {
         self.shared.syncs.load(Ordering::Relaxed)
@@ -147,7 +147,7 @@ impl SegmentedLog {
         }
     }
 
-    /// Changes a group in memory and queues the record, in the same order for all callers.
+    /// Updates a group in memory and queues its records under one lock, so that both orders agree.
     fn write(
         &self,
         group: GroupId,
@@ -238,7 +238,8 @@ impl LogEngine for SegmentedLog {
     fn truncate(&self, group: GroupId, next: u64, done: Done) -> Result<(), LogError> {
         self.write(group, done, |log| {
             log.truncate(next);
-            // the end that there is now, should `next` be before the first or behind the last entry
+            // The record stores the actual end, because `next` may be before the first or after the
+            // last entry.
             let (index, payload) = (log.next(), Bytes::new());
             Ok(vec![(Record { kind: Kind::Truncate, group, index, payload }, 0)])
         })
@@ -277,7 +278,7 @@ impl LogEngine for SegmentedLog {
                 Some(Found::Here(data)) => data,
                 Some(Found::At(at)) => match self.read_file(group, index, at) {
                     Ok(data) => data,
-                    // purged between the look-up and the read: not there, as for a later caller
+                    // The entry was purged between the lookup and the read, so it counts as absent.
                     Err(_) if self.find(group, index).is_none() => break,
                     Err(error) => return Err(error),
                 },

@@ -1,4 +1,4 @@
-//! Any bytes as a segment.
+//! The fuzz target for log segments.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -18,10 +18,11 @@ use crate::{
 };
 
 const FOLDER: &str = "/log";
-/// An old segment: whoever makes the bytes can know no proof.
+/// The tag of a version 1 segment, because the fuzzer cannot know a secret token.
 const MARK: Mark = Mark { segment: 1, proof: None };
 
-/// Recovers from `data`, raw or as a recipe. Returns the payloads of the records at its beginning.
+/// Recovers a log from `data`, which is a raw segment or a recipe. Returns the payloads of its
+/// leading valid records.
 pub(crate) fn segment(data: &[u8], recipe: bool) -> Vec<Bytes> {
     let (records, content) = if recipe { cook(data) } else { (Vec::new(), data.to_vec()) };
     let found = records_of(&content);
@@ -36,15 +37,15 @@ pub(crate) fn segment(data: &[u8], recipe: bool) -> Vec<Bytes> {
     found.into_iter().map(|record| record.payload).collect()
 }
 
-/// Records as `data` describes them: kind, group, index and length in few bytes each, then the payload. What is left
-/// over follows as it is.
+/// Builds records from a recipe: a few bytes for the kind, group, index and length, followed by the
+/// payload. Leftover bytes are appended unchanged.
 fn cook(mut data: &[u8]) -> (Vec<Record>, Vec<u8>) {
     let (mut records, mut content) = (Vec::new(), Vec::new());
     while let Some((&[kind, flags, low, length], rest)) = data.split_first_chunk::<4>() {
         let Some(kind) = Kind::from_u8(kind) else { break };
         let length = usize::from(length).min(rest.len());
         let (payload, rest) = rest.split_at(length);
-        // near both ends of what an index can be
+        // The indexes are near both ends of the range.
         let index = if flags & 2 == 0 { u64::from(low) } else { u64::MAX - u64::from(low) };
         let group = GroupId(u64::from(flags >> 2 & 3));
         let record = Record { kind, group, index, payload: Bytes::copy_from_slice(payload) };
@@ -56,7 +57,7 @@ fn cook(mut data: &[u8]) -> (Vec<Record>, Vec<u8>) {
     (records, content)
 }
 
-/// The records at the beginning of a segment. Each is encoded again and compared.
+/// Decodes the leading records of a segment, and checks that each one round-trips.
 fn records_of(content: &[u8]) -> Vec<Record> {
     let (mut records, mut rest) = (Vec::new(), content);
     while let Decoded::Record(record, size, synced) = decode(rest, &MARK, rest.len()) {
@@ -71,7 +72,7 @@ fn records_of(content: &[u8]) -> Vec<Record> {
     records
 }
 
-/// The segment as recovery leaves it, and every group's state; the error of recovery.
+/// Runs recovery, and returns the resulting segment and the state of every group.
 fn recovered(content: &[u8]) -> Result<(Vec<u8>, BTreeMap<u64, GroupState>), String> {
     let disk = SimDisk::new(1);
     let env = environment(1, &disk, &SimClock::default());

@@ -1,44 +1,44 @@
-//! What tells the records of a segment from all other bytes in its file: from what an earlier use left behind by the number, from
-//! what users chose to have stored by the proof.
+//! The tag that distinguishes a segment's records from all other bytes in its file. The segment
+//! number excludes leftovers from an earlier use of the file, and the secret token excludes records
+//! forged in user data.
 
 use std::{io, path::Path};
 
 use crate::{Environment, OpenError, secret::Secret};
 
-/// How names of segments end. The number is the version of the format.
+/// The suffix of segment file names. The number is the format version.
 pub(super) const SEGMENT: &str = ".v2.segment";
-/// Segments of programs that knew no proof. They are read, never written.
+/// The suffix of segments from releases without tokens. They are read but never written.
 pub(super) const OLD_SEGMENT: &str = ".v1.segment";
 
-/// Bytes of a proof.
 pub(super) const PROOF: usize = 6;
 
-/// The mark of one segment, in each of its records.
+/// The tag of one segment, which is stored in each of its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Mark {
-    /// Number of the segment.
+    /// The segment number.
     pub segment: u64,
-    /// `None` in old segments.
+    /// The token derived from the log's secret, or `None` in a version 1 segment.
     pub proof: Option<[u8; PROOF]>,
 }
 
 impl Mark {
-    /// Name of the segment's file.
     pub(super) fn name(&self) -> String {
         let version = if self.proof.is_some() { SEGMENT } else { OLD_SEGMENT };
         format!("{:016x}{version}", self.segment)
     }
 }
 
-/// The marks of all segments of a log.
+/// Derives the tags of all segments of a log.
 pub(super) struct Marks {
     secret: Secret,
-    /// The first segment with a proof.
+    /// The number of the first segment that has a token.
     from: u64,
 }
 
 impl Marks {
-    /// For a folder with segments of these numbers, both ascending.
+    /// Opens the secret of a directory. `old` and `present` are the ascending numbers of its
+    /// version 1 and version 2 segments.
     pub(super) fn open(
         env: &Environment,
         folder: &Path,
@@ -54,7 +54,6 @@ impl Marks {
         Ok(Self { secret, from })
     }
 
-    /// The mark of segment number `segment`.
     pub(super) fn of(&self, segment: u64) -> Mark {
         let [proof @ .., _, _] = self.secret.mark(segment);
         Mark { segment, proof: (segment >= self.from).then_some(proof) }

@@ -1,4 +1,4 @@
-//! What is in memory of one group: where its entries are, and the recent ones themselves.
+//! The in-memory index of one group's entries, and the cache of its recent entries.
 
 use std::collections::VecDeque;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::{GroupState, LogError};
 
-/// Where an entry's record is.
+/// The position of an entry's record on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Location {
     pub segment: u64,
@@ -16,13 +16,14 @@ pub(super) struct Location {
 
 #[derive(Debug)]
 struct Slot {
-    /// Tells this entry from an earlier one with the same index that is still being written.
+    /// Distinguishes this entry from an earlier one with the same index that is still being
+    /// written.
     stamp: u64,
     at: Option<Location>,
     data: Option<Bytes>,
 }
 
-/// An entry as a reader finds it.
+/// The result of looking up an entry.
 pub(super) enum Found {
     Here(Bytes),
     At(Location),
@@ -34,7 +35,7 @@ pub(super) struct GroupLog {
     first: u64,
     slots: VecDeque<Slot>,
     cached: usize,
-    /// Entries before this index hold no data in memory.
+    /// Entries before this index are not cached.
     cached_from: u64,
     pub vote: Option<Bytes>,
     pub committed: Option<Bytes>,
@@ -42,7 +43,6 @@ pub(super) struct GroupLog {
 }
 
 impl GroupLog {
-    /// A group as recovery found it.
     pub(super) fn recovered(state: GroupState, locations: Vec<Location>) -> Self {
         let slots =
             locations.into_iter().map(|at| Slot { stamp: 0, at: Some(at), data: None }).collect();
@@ -77,7 +77,7 @@ impl GroupLog {
 
     pub(super) fn append(&mut self, index: u64, data: Bytes, stamp: u64) -> Result<(), LogError> {
         if self.slots.is_empty() && self.purged.is_none() && index > self.first {
-            // a log that begins later, as after the installation of a snapshot
+            // The log may begin at a later index, as after a snapshot is installed.
             self.first = index;
             self.cached_from = index;
         }
@@ -110,7 +110,8 @@ impl GroupLog {
         self.cached_from = self.cached_from.max(self.first);
     }
 
-    /// Notes that an entry is on disk, and forgets the data of old ones beyond `cache` bytes.
+    /// Records that an entry is on disk, and evicts old entries until at most `cache` bytes are
+    /// cached.
     pub(super) fn written(&mut self, index: u64, stamp: u64, at: Location, cache: usize) {
         if let Some(slot) = self.slot_mut(index)
             && slot.stamp == stamp

@@ -1,42 +1,42 @@
-//! One record of a segment, and its bytes.
+//! The on-disk format of a log record.
 //!
-//! All numbers little-endian: crc32 of what follows (4), payload length (4), number of the segment
-//! (8), kind (1), flags (1), proof (6), group (8), index (8), payload, zeros up to a multiple of 8.
-//! Number and proof are the segment's [`Mark`]: neither what an earlier use of the file left behind nor
-//! a payload that somebody made to look like a record is ever taken for one. In old segments the proof
-//! is zero.
+//! A record consists of the CRC-32 of what follows (4 bytes), the payload length (4), segment
+//! number (8), kind (1), flags (1), token (6), group (8), index (8), the payload, and zero padding
+//! to a multiple of 8. All numbers are little-endian. The segment number and token form the
+//! [`SegmentTag`], which ensures that neither leftovers from an earlier use of the file nor a
+//! payload crafted to resemble a record is accepted as one. In version 1 segments the token is
+//! zero.
 
 use bytes::Bytes;
 
 use super::mark::{Mark, PROOF};
 use crate::GroupId;
 
-/// Bytes before the payload.
 pub(super) const HEADER: usize = 40;
-/// Records start at multiples of this.
+/// Records start at multiples of this many bytes.
 pub(super) const ALIGN: usize = 8;
-/// Flag: everything before this record was on disk before this record was written. A bad record
-/// before one with this flag is damage, not a torn tail.
+/// The flag that says that all earlier records were on disk before this one was written. An invalid
+/// record before a record with this flag is corruption, not a torn tail.
 const SYNCED_BEFORE: u8 = 1;
 
-/// What a record means. The number is the format.
+/// The type of a record. The discriminants are part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
-    /// Entry `index`; whatever was at or behind that index is void.
+    /// The entry at `index`. It replaces any entries at or after that index.
     Entry = 1,
-    /// The vote is the payload.
+    /// The payload is the vote.
     Vote = 2,
-    /// Entries from `index` on are void.
+    /// Entries from `index` on are discarded.
     Truncate = 3,
-    /// Entries before `index` are purged; the payload names the last one.
+    /// Entries before `index` are purged. The payload identifies the last purged entry.
     Purge = 4,
-    /// The commit position is the payload; empty for none.
+    /// The payload is the commit position, or empty if there is none.
     Committed = 5,
-    /// At the head of a segment: a group's state, so that older segments are not needed for it.
-    /// `index` is the next entry's.
+    /// A group's state at the head of a segment, which makes older segments unnecessary for that
+    /// state. `index` is the index of the next entry.
     State = 6,
-    /// End of a segment; another follows.
+    /// The end of a segment. Later records are in the next segment.
     Seal = 7,
 }
 
@@ -56,7 +56,7 @@ impl Kind {
     }
 }
 
-/// A record without its place.
+/// A decoded record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
     pub kind: Kind,
@@ -65,7 +65,7 @@ pub(super) struct Record {
     pub payload: Bytes,
 }
 
-/// Bytes that a record with this payload takes.
+/// Returns the size on disk of a record with this payload length.
 pub(super) fn size(payload: usize) -> usize {
     (HEADER + payload).next_multiple_of(ALIGN)
 }
@@ -88,14 +88,14 @@ pub(super) fn encode(record: &Record, mark: &Mark, synced_before: bool, out: &mu
     out.resize(out.len().next_multiple_of(ALIGN), 0);
 }
 
-/// What stands at the start of some bytes.
+/// The result of decoding a record.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Decoded {
-    /// A record, with its size in bytes and whether all before it was synced.
+    /// A record, its size in bytes, and whether all earlier records were synced before it.
     Record(Record, usize, bool),
-    /// Perhaps a record: this many bytes are needed to tell.
+    /// This many bytes are needed to decide whether there is a record.
     NeedMore(usize),
-    /// No record of this segment.
+    /// The bytes are not a record of this segment.
     Nothing,
 }
 
@@ -107,8 +107,8 @@ fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?))
 }
 
-/// Reads the record with this mark at the start of `bytes`. `limit` is how many bytes
-/// there can be at most, up to the end of the file.
+/// Decodes a record with this tag from the start of `bytes`. `limit` is the number of bytes up to
+/// the end of the file.
 pub(super) fn decode(bytes: &[u8], mark: &Mark, limit: usize) -> Decoded {
     if limit < HEADER {
         return Decoded::Nothing;
@@ -116,7 +116,8 @@ pub(super) fn decode(bytes: &[u8], mark: &Mark, limit: usize) -> Decoded {
     if bytes.len() < HEADER {
         return Decoded::NeedMore(HEADER);
     }
-    // cheap comparison first: the search behind a bad record tries every aligned position
+    // The cheap comparison comes first, because the search after an invalid record tries every
+    // aligned offset.
     let proof = bytes.get(18..18 + PROOF);
     if u64_at(bytes, 8) != Some(mark.segment) || proof != Some(&mark.proof.unwrap_or_default()[..])
     {

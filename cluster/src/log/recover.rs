@@ -1,4 +1,5 @@
-//! Reading a log back: cuts the torn tail of the last segment, refuses damage before it.
+//! Log recovery. It truncates a torn tail in the last segment, and fails on any corruption before
+//! the tail.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -17,26 +18,27 @@ use super::{
 };
 use crate::{GroupId, OpenError, env::File};
 
-/// What was read.
+/// The result of recovery.
 #[derive(Default)]
 pub(super) struct Recovered {
     pub groups: HashMap<GroupId, GroupLog>,
-    /// Per group: state, and last index in each segment that holds entries of it.
+    /// For each group, its state and its last index in each segment that holds its entries.
     pub written: HashMap<GroupId, Written>,
-    /// Number of the next segment.
+    /// The number of the next segment.
     pub next_segment: u64,
 }
 
-/// A group as the segments have it.
+/// The state of a group as recorded in the segments.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Written {
     pub state: GroupState,
-    /// Segment and last index in it, ascending.
+    /// Pairs of a segment and the group's last index in it, in ascending order.
     pub runs: Vec<(u64, u64)>,
 }
 
 impl Written {
-    /// A log may begin at any index, as after the installation of a snapshot.
+    /// Moves the start of an empty log to `index`. A log may begin at any index, as after a
+    /// snapshot is installed.
     fn begin_at(&mut self, index: u64) {
         let state = &mut self.state;
         if state.next == state.first && state.purged.is_none() && index > state.first {
@@ -44,7 +46,7 @@ impl Written {
         }
     }
 
-    /// Notes that entry `index` stands in `segment`.
+    /// Records that entry `index` is stored in `segment`.
     pub(super) fn entry(&mut self, index: u64, segment: u64) {
         self.begin_at(index);
         self.truncate(index);
@@ -60,7 +62,8 @@ impl Written {
             if *end < next {
                 break;
             }
-            // the run may have begun before `next`; keeping it a little too long does no harm
+            // The run may have begun before `next`. Keeping its segment slightly too long is
+            // harmless.
             if next > self.state.first {
                 *end = next - 1;
                 let end = *end;
@@ -83,13 +86,13 @@ impl Written {
         self.state.purged = Some(id);
     }
 
-    /// The oldest segment that is needed for the group's entries.
+    /// Returns the oldest segment that holds entries of the group.
     pub(super) fn pin(&self) -> Option<u64> {
         self.runs.first().map(|(segment, _)| *segment)
     }
 }
 
-/// A group's state at the head of a segment. Byte strings are opaque here.
+/// A group's state at the head of a segment. The byte strings are opaque to the log.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Head {
     first: u64,
@@ -98,7 +101,7 @@ struct Head {
     purged: Option<Bytes>,
 }
 
-/// The record that repeats `state` at the head of a segment.
+/// Builds the record that repeats `state` at the head of a segment.
 pub(super) fn head(group: GroupId, state: &GroupState) -> Record {
     let head = Head {
         first: state.first,
@@ -118,7 +121,7 @@ fn storage(error: io::Error) -> OpenError {
     OpenError::Storage(error.to_string())
 }
 
-/// Reads all segments and leaves the last one cut to what is valid, and on disk.
+/// Replays all segments, then truncates the last one to its valid records and syncs it.
 pub(super) fn recover(segments: &Segments, numbers: &[u64]) -> Result<Recovered, OpenError> {
     let mut replay = Replay::default();
     for (position, &number) in numbers.iter().enumerate() {
@@ -132,7 +135,7 @@ pub(super) fn recover(segments: &Segments, numbers: &[u64]) -> Result<Recovered,
         let tail = replay.segment(&file, &segments.marks.of(number), last)?;
         if let Some(tail) = tail {
             file.set_len(tail).map_err(storage)?;
-            // what was read may be only in the page cache yet
+            // The replayed data may so far exist only in the page cache.
             file.sync_data().map_err(storage)?;
         }
     }
@@ -146,7 +149,8 @@ struct Replay {
 }
 
 impl Replay {
-    /// Reads one segment. Returns where to cut it if it is the last one and was not sealed.
+    /// Replays one segment. Returns the offset at which to truncate it if it is the last one and is
+    /// not sealed.
     fn segment(
         &mut self,
         file: &Arc<dyn File>,
@@ -251,7 +255,7 @@ impl Replay {
     }
 }
 
-/// Reads records one after the other through a buffer.
+/// A buffered, sequential reader of a segment's records.
 pub(super) struct Reader {
     file: Arc<dyn File>,
     mark: Mark,
@@ -261,10 +265,9 @@ pub(super) struct Reader {
     buffer_at: u64,
 }
 
-/// Bytes that are read at once.
 const BLOCK: usize = 256 << 10;
 
-/// Whether there is nothing but zeros: by comparing memory, which is fast in debug builds too.
+/// Returns whether all bytes are zero. Comparing slices is fast even in debug builds.
 fn is_zero(bytes: &[u8]) -> bool {
     const ZEROS: [u8; 4096] = [0; 4096];
     bytes.chunks(ZEROS.len()).all(|chunk| ZEROS.get(..chunk.len()) == Some(chunk))
@@ -276,7 +279,8 @@ impl Reader {
         Ok(Self { file, mark, len, at: 0, buffer: Vec::new(), buffer_at: 0 })
     }
 
-    /// The record at the current place, and steps behind it; `None` if there is none.
+    /// Reads the record at the current offset and advances past it. Returns `None` if there is no
+    /// valid record.
     pub(super) fn next(&mut self) -> io::Result<Option<(Record, bool)>> {
         let mut need = HEADER;
         loop {
@@ -294,7 +298,7 @@ impl Reader {
         }
     }
 
-    /// Makes sure that `need` bytes from `at` are in the buffer, as far as the file goes.
+    /// Buffers `need` bytes starting at `offset`, or up to the end of the file.
     fn fill(&mut self, at: u64, need: usize) -> io::Result<()> {
         let end = self.buffer_at + self.buffer.len() as u64;
         if at >= self.buffer_at && at + need as u64 <= end {
@@ -307,7 +311,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Where behind `bad` a valid record stands that says that all before it was synced.
+    /// Returns the offset of a valid record after `bad` whose flag says that all earlier records
+    /// were synced.
     fn synced_record_after(&mut self, bad: u64) -> io::Result<Option<u64>> {
         let mut at = bad + ALIGN as u64;
         while at + HEADER as u64 <= self.len {
@@ -317,7 +322,7 @@ impl Reader {
                 at += (BLOCK - HEADER) as u64 / ALIGN as u64 * ALIGN as u64;
                 continue;
             }
-            // most of what is behind a tail is zeros or old: skip without decoding
+            // Most data after the tail is zeros or stale, and is skipped without decoding.
             let number = self.buffer.get(from + 8..from + 16);
             if number == Some(&self.mark.segment.to_le_bytes()[..]) {
                 self.at = at;

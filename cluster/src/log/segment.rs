@@ -1,4 +1,4 @@
-//! The files of a log: segments in use, spare ones, and how one becomes the other.
+//! Manages the files of a log: segments in use, spare files, and the recycling between them.
 
 use std::{
     collections::BTreeMap,
@@ -15,28 +15,28 @@ use crate::{
     env::{Disk, File, Open},
 };
 
-/// Open segments by number, for readers.
+/// The open segments by number, shared with readers.
 pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<dyn File>>>>;
 
-/// Spare files that are kept; more are removed.
+/// The maximum number of spare files. Further files are deleted.
 const SPARES: usize = 2;
-/// A fresh segment is filled with zeros this far ahead of its tail, so that a sync does not wait for
-/// the file system's own records each time.
+/// A new segment is zero-filled this far ahead of its tail, so that not every sync waits for file
+/// system metadata.
 const ZERO_AHEAD: u64 = 1 << 20;
-/// What part of a segment the one is that a full disk has to do with.
+/// On a full disk, the first segment has the normal size divided by this value.
 const SMALL: u64 = 16;
 
-/// The segment that is written to.
+/// The segment that is being written.
 pub(super) struct Current {
     pub mark: Mark,
     pub file: Arc<dyn File>,
     pub size: u64,
     pub tail: u64,
-    /// Bytes before this were written before, in this use of the file or an earlier one.
+    /// The bytes before this offset have been written, in this or an earlier use of the file.
     pub filled: u64,
 }
 
-/// All files of the log's folder.
+/// All files in the log directory.
 pub(super) struct Segments {
     disk: Arc<dyn Disk>,
     folder: PathBuf,
@@ -61,7 +61,7 @@ fn parse(path: &Path, suffix: &str) -> Option<u64> {
 }
 
 impl Segments {
-    /// Finds the files in `folder`. Returns the numbers of the segments, ascending.
+    /// Scans `dir`, and also returns the segment numbers in ascending order.
     pub(super) fn open(
         env: &Environment,
         folder: &Path,
@@ -123,7 +123,8 @@ impl Segments {
         Ok(file)
     }
 
-    /// Whether a spare is at hand and the file system has room; makes both so if it can.
+    /// Creates a spare if necessary. Returns whether a spare is available and the file system has
+    /// enough free space.
     pub(super) fn make_room(&mut self) -> io::Result<bool> {
         if self.disk.free_space(&self.folder)? < self.min_free {
             return Ok(false);
@@ -154,8 +155,9 @@ impl Segments {
         Ok(())
     }
 
-    /// As [`Self::start`], with a small segment if there is no space for a whole one: a node whose
-    /// disk is full must come up to serve what it has. It takes votes, and no proposals.
+    /// Like [`Self::start`], but falls back to a small segment if a full one does not fit. A node
+    /// with a full disk must start so that it can serve its data. It then accepts votes but no
+    /// proposals.
     pub(super) fn start_first(&mut self, number: u64) -> io::Result<Current> {
         match self.start(number) {
             Err(error) if is_no_space(&error) => {
@@ -166,8 +168,8 @@ impl Segments {
         }
     }
 
-    /// Turns a spare into segment `number`. Its name is on disk when this returns; what it holds is
-    /// old and carries other numbers.
+    /// Turns a spare into segment `number`. The new name is durable on return. Any existing content
+    /// is stale and carries other segment numbers.
     pub(super) fn start(&mut self, number: u64) -> io::Result<Current> {
         if self.spares.is_empty() {
             self.make_spare(self.size)?;
@@ -184,7 +186,8 @@ impl Segments {
         Ok(Current { mark: self.marks.of(number), file, size, tail: 0, filled })
     }
 
-    /// Takes the segments before `keep` out of use. Only once nothing of them is needed, on disk.
+    /// Recycles or deletes the segments before `keep`. The records that make them obsolete must
+    /// already be on disk.
     pub(super) fn release_before(&mut self, keep: u64) -> io::Result<()> {
         loop {
             let oldest = self.files.read().first_key_value().map(|(n, f)| (*n, f.clone()));
@@ -200,7 +203,8 @@ impl Segments {
             } else {
                 self.disk.remove(&path)?;
             }
-            // one by one and in order: a crash must not leave a hole between segments
+            // Segments are released one at a time and in order, so that a crash cannot leave a gap
+            // between segments.
             self.disk.sync_dir(&self.folder)?;
         }
     }
@@ -211,7 +215,8 @@ impl Segments {
 }
 
 impl Current {
-    /// Zeros to write behind `data` so that the segment stays filled ahead of its tail.
+    /// Returns how many zeros to write after `data` bytes, to keep the segment filled ahead of its
+    /// tail.
     pub(super) fn zeros_after(&self, data: u64) -> u64 {
         let end = self.tail + data;
         if end <= self.filled {
@@ -221,13 +226,13 @@ impl Current {
         (end + step).min(self.size).saturating_sub(end)
     }
 
-    /// Whether `bytes` and the record that ends a segment fit.
+    /// Returns whether `bytes` more bytes and a seal record fit.
     pub(super) fn fits(&self, bytes: usize) -> bool {
         self.tail + (bytes + super::record::HEADER) as u64 <= self.size
     }
 }
 
-/// Whether the error says that the disk is full.
+/// Returns whether the error means that the disk is full.
 pub(super) fn is_no_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

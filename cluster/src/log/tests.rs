@@ -1,4 +1,4 @@
-//! The log on a simulated disk.
+//! Tests the log on a simulated disk.
 
 use std::path::{Path, PathBuf};
 
@@ -137,7 +137,7 @@ async fn one_sync_serves_all_that_wait_of_all_groups() {
             waiters.push(result);
         }
     }
-    // readable before it is on disk
+    // An entry is readable before it is on disk.
     assert_eq!(log.read_cached(TWO, 100, 101, 1 << 20), Some(vec![entry(100)]));
     for waiter in waiters {
         waiter.await.unwrap().unwrap();
@@ -180,7 +180,8 @@ async fn an_overwritten_entry_never_comes_back() {
     for index in 0..20 {
         append(&log, ONE, index).await.unwrap();
     }
-    // both in the queue at once: the old record must not claim the new entry's place
+    // Both writes are queued together. The old record must not become the location of the new
+    // entry.
     let (first, second) = (waiting(), waiting());
     log.append(ONE, vec![(20, Bytes::from_static(b"old"))], first.0).unwrap();
     log.append(ONE, vec![(10, Bytes::from_static(b"new"))], second.0).unwrap();
@@ -201,7 +202,7 @@ async fn segments_are_used_again_and_old_content_is_not_believed() {
         }
         purge(&log, ONE, round * 20 + 10).await;
         if round % 7 == 3 {
-            // not closed: the last segment has old records behind its tail
+            // The log is not closed, so the last segment has stale records after its tail.
             disk = disk.crash(Crash::Process);
             log = open(&disk);
             let first = round * 20 + 10;

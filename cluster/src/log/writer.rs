@@ -1,4 +1,4 @@
-//! The one writer of a log: batches what is queued, one sync for each batch.
+//! The single writer of a log. It batches queued operations and syncs once per batch.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -21,20 +21,20 @@ use crate::{
     sim::plant::{self, Plant},
 };
 
-/// Bytes that one sync covers at most, single large records aside.
+/// The maximum size of a batch, unless a single record is larger.
 const BATCH: usize = 4 << 20;
-/// Operations that are taken from the queue at once.
 const TAKE: usize = 1024;
-/// Segments in use beyond which groups that pin the oldest are asked to move on.
+/// The number of older segments in use at which the groups that pin the oldest are asked to
+/// checkpoint.
 const MANY_SEGMENTS: u64 = 6;
 
-/// What is handed to the writer.
+/// An operation for the writer.
 pub(super) enum Op {
-    /// Records, and whom to tell when all are on disk.
+    /// Records, and the callback to run when all of them are on disk.
     Write(Vec<(Record, u64)>, Done),
-    /// Look for space, and try again what did not fit.
+    /// Checks the free space and retries writes that did not fit.
     Retry,
-    /// Write all before this, seal, and end.
+    /// Writes all earlier operations, seals the segment and exits.
     Close(Done),
 }
 
@@ -44,7 +44,7 @@ struct Queued {
     done: Option<Done>,
 }
 
-/// What goes to disk with one write.
+/// The records that go to disk in one write.
 struct Batch {
     bytes: Vec<u8>,
     entries: Vec<(GroupId, u64, u64, Location)>,
@@ -73,7 +73,7 @@ impl Writer {
         Self { shared, segments, current, written, synced: true, pending, batch }
     }
 
-    /// Runs until the log is closed or nobody is left to use it.
+    /// Runs until the log is closed or dropped.
     pub(super) async fn run(mut self, mut queue: UnboundedReceiver<Op>) {
         let mut ops = Vec::new();
         while queue.recv_many(&mut ops, TAKE).await > 0 {
@@ -116,7 +116,8 @@ impl Writer {
             let outcome = self.write_batch();
             match outcome {
                 Ok(()) => {}
-                // nothing was promised yet: it is tried again when there may be space
+                // Nothing has been acknowledged yet, so the write is retried when space may be
+                // available.
                 Err(error) if is_no_space(&error) => return self.shared.set_full(true),
                 Err(error) => return self.fail(&error),
             }
@@ -146,8 +147,8 @@ impl Writer {
         self.after_sync()
     }
 
-    /// A failed sync must never be tried again: the kernel may have dropped what it could not write
-    /// and report success the next time.
+    /// Syncs the active segment. A failed sync must never be retried: the kernel may have dropped
+    /// the unwritten pages and would then report success.
     fn sync(&mut self) -> io::Result<()> {
         if plant::is(Plant::NoSync) {
             return Ok(());
@@ -198,14 +199,14 @@ impl Writer {
             let at = Location { segment: self.current.mark.segment, offset, payload };
             batch.entries.push((record.group, record.index, stamp, at));
         }
-        // the payload is in `bytes`; what is kept of an entry is its index
+        // The payload is already in `bytes`, and only an entry's index is needed later.
         let payload = if record.kind == Kind::Entry { Default::default() } else { record.payload };
         batch.records.push(Record { payload, ..record });
     }
 
-    /// Goes to the next segment if a record of `size` bytes does not fit into this one.
+    /// Starts the next segment if a record of `size` bytes does not fit into the active one.
     fn roll_for(&mut self, size: usize) -> io::Result<()> {
-        // room for what goes before it: positions of all groups
+        // This reserves room for the commit positions of all groups, which precede the record.
         let extra = self.written.len() * 128;
         let whole = self.current.size >= self.segments.size();
         if self.current.fits(size + extra) || (whole && self.current.tail == 0) {
@@ -225,11 +226,12 @@ impl Writer {
         self.sync()
     }
 
-    /// Brings the books up to date and tells those who wait.
+    /// Updates the durable state after a sync, and runs the batch's callbacks.
     fn committed(&mut self, batch: Batch) {
         for record in batch.records {
             if record.kind == Kind::State && record == head(record.group, &GroupState::default()) {
-                // written at the head of a segment for groups that are there, elsewhere to forget one
+                // A state record at the head of a segment describes an existing group. An empty one
+                // elsewhere removes a group.
                 self.written.remove(&record.group);
                 continue;
             }
@@ -251,12 +253,13 @@ impl Writer {
         }
     }
 
-    /// Takes segments out of use that nothing needs any more.
+    /// Releases the segments that no group needs.
     fn after_sync(&mut self) -> io::Result<()> {
         let current = self.current.mark.segment;
         let keep = self.written.values().filter_map(Written::pin).min().unwrap_or(current);
         let oldest = self.segments.files.read().keys().next().copied().unwrap_or(current);
-        // an older segment still has the groups' states until the current one has its head
+        // An older segment holds the groups' states until the head of the active segment has been
+        // written.
         if keep > oldest && self.current.tail > 0 {
             self.segments.release_before(keep.min(current))?;
         }

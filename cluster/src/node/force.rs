@@ -1,4 +1,4 @@
-//! A group without a majority, brought back by decision of an administrator.
+//! Forced recovery of a group that has lost its quorum, on an administrator's decision.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -13,28 +13,30 @@ use crate::{
     raft::{Entry, LogId, Proposal, Vote, codec, storage::RaftLog},
 };
 
-/// What may be missing after [`Node::force_members`].
+/// Describes what may have been lost by [`Node::force_members`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forced {
-    /// Last entry that is on the disk of this node. What others acknowledged behind it is lost.
+    /// The last entry on this node's disk. Later entries that other members acknowledged are lost.
     pub last_index: u64,
-    /// Last entry of which this node knew that a majority had it.
+    /// The last entry that this node knew to be committed.
     pub committed: u64,
-    /// Entries between both: they count from now on, whether anybody acknowledged them or not.
+    /// The number of entries between `committed` and `last_index`. They now take effect, whether or
+    /// not they were acknowledged.
     pub uncertain: u64,
-    /// How long ago this node heard from a leader, `None` if not since its process began.
+    /// The time since the last message from a leader, or `None` if there was none since the process
+    /// started.
     pub last_contact: Option<Duration>,
-    /// Who was in the group until now, this node left out.
+    /// The previous members, excluding this node.
     pub others: BTreeSet<NodeId>,
 }
 
-/// Why [`Node::force_members`] did nothing.
+/// An error from [`Node::force_members`].
 #[derive(Debug, thiserror::Error)]
 pub enum ForceError {
-    /// It runs and has a leader: change the members there.
+    /// The group is running and has a leader, on which the membership should be changed instead.
     #[error("the group has a leader, {0}: nothing needs to be forced")]
     HasLeader(NodeId),
-    /// Nothing of the group is on the disk of this node.
+    /// This node has no log entries of the group.
     #[error("nothing of group {} is on this node", .0.0)]
     Nothing(GroupId),
     /// A file could not be read or written.
@@ -49,7 +51,7 @@ impl From<std::io::Error> for ForceError {
 }
 
 impl Node {
-    /// What [`Self::force_members`] would say. Changes nothing.
+    /// Returns what [`Self::force_members`] would report, without changing anything.
     pub(crate) async fn would_force(&self, id: GroupId) -> Result<Forced, ForceError> {
         let mut log = self.log_of(id);
         let last = log.get_log_state().await?.last_log_id;
@@ -69,12 +71,13 @@ impl Node {
         Ok(Forced { last_index: last.index, committed, uncertain, last_contact, others })
     }
 
-    /// Makes this node the only member of a group, as its voter, with what is on its disk. For a group
-    /// that lost its majority for good, and for a learner whose voter is lost.
+    /// Makes this node the only member and voter of a group, with the entries on its disk. This is
+    /// for a group that has permanently lost its quorum, and for a learner whose voter is lost.
     ///
-    /// What others acknowledged and this node does not have is lost, and members that come back with
-    /// the old state must forget the group ([`Self::forget_group`]) before they are added again: they
-    /// would go on as another group of the same name. The group is stopped; start it afterwards.
+    /// Acknowledged entries that this node lacks are lost. Members that return with their old state
+    /// must remove the group ([`Self::forget_group`]) before they are added again, or they would
+    /// continue as a separate group with the same name. The group is stopped, and the caller must
+    /// restart it.
     pub async fn force_members(&self, id: GroupId) -> Result<Forced, ForceError> {
         let forced = self.would_force(id).await?;
         self.stop_group(id).await.map_err(|error| ForceError::Storage(error.to_string()))?;
@@ -85,7 +88,7 @@ impl Node {
         let voted = log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
         let term = voted.max(last.leader_id.term) + 1;
         let leader_id = LeaderId { term, node_id: self.id().0 };
-        // nobody else can have led in this term: this node never voted in it
+        // No other node can have led in this term, because this node never voted in it.
         log.save_vote(&Vote { leader_id, committed: false }).await?;
         self.append_sole_voter(&log, LogId::new(leader_id, last.index + 1)).await?;
         let group = id.0;

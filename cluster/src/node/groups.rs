@@ -1,4 +1,4 @@
-//! Groups of a node: starting, stopping, forgetting.
+//! Starts, stops and removes the groups of a node.
 
 use std::{
     collections::BTreeMap,
@@ -27,12 +27,12 @@ use crate::{
     watch,
 };
 
-/// How long a sole voter waits for itself.
+/// How long a sole voter may take to elect itself, and then to replay its log.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Node {
-    /// Starts a group on this node and returns once its state machine has everything that the log
-    /// holds as committed.
+    /// Starts a group on this node, and returns once its state machine has applied all entries that
+    /// the log records as committed.
     pub async fn start_group(
         &self,
         spec: GroupSpec,
@@ -41,9 +41,10 @@ impl Node {
         self.start_group_from(spec, machine, &[]).await
     }
 
-    /// As [`Self::start_group`]. A state machine that was lost, and begins anew, or is older than the log for another reason, gets a
-    /// copy of the state of one of `others` first, which can take long. Until then this node neither votes nor acknowledges
-    /// anything in the group, and afterwards it keeps all that it ever promised, since its log is still there.
+    /// Like [`Self::start_group`], but if the state machine was lost or is otherwise older than the
+    /// log, first fetches a snapshot from one of `others`, which can take a long time. Until then
+    /// this node neither votes nor acknowledges entries in the group. Afterwards it honours all its
+    /// earlier votes and acknowledgements, because its log is intact.
     pub fn start_group_from<'a>(
         &'a self,
         spec: GroupSpec,
@@ -119,8 +120,8 @@ impl Node {
         })
     }
 
-    /// Stops a group on this node after what was proposed is answered. Another member leads before.
-    /// Nothing happens if it does not run here.
+    /// Transfers leadership, waits for pending proposals and stops a group on this node. Does
+    /// nothing if the group is not running.
     pub fn stop_group(&self, id: GroupId) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async move {
             let group = self.group(id);
@@ -134,8 +135,8 @@ impl Node {
         })
     }
 
-    /// Stops a group and erases, durably, everything that the log holds of it. The folder of its state
-    /// machine is the caller's, and must go before the group is started here again.
+    /// Stops a group and durably erases its state from the log. The caller owns the state machine's
+    /// directory, and must delete it before the group is started on this node again.
     pub async fn forget_group(&self, id: GroupId) -> Result<(), OpenError> {
         self.stop_group(id).await?;
         let (done, erased) = oneshot::channel();
@@ -145,7 +146,8 @@ impl Node {
         erased.await.map_err(|_| storage(LogError::Closed))?.map_err(storage)
     }
 
-    /// Gets the state that the log goes on from, of whichever member has it.
+    /// Installs a snapshot that reaches the start of the log, from the first member that can supply
+    /// one.
     async fn refill(
         &self,
         spec: &GroupSpec,
@@ -181,14 +183,15 @@ impl Node {
         let last = fetched.last;
         let ours = log.id_of(last.index).await.map_err(|error| error.to_string())?;
         if ours.is_some_and(|ours| ours != last) {
-            // another entry was agreed on in its place: this one and what follows on it never were
+            // A different entry was committed at this index, so the local entry and its successors
+            // were never committed.
             log.cut(last.index).await.map_err(|error| error.to_string())?;
         }
         copies.install(fetched).await?;
         Ok(last.index)
     }
 
-    /// Log and state machine must belong together.
+    /// Checks that the log and the state machine belong together.
     fn check_positions(&self, spec: &GroupSpec, machine: &RaftMachine) -> Result<(), OpenError> {
         let state = self.inner.engine.state(spec.id);
         let next = machine.applied_index().map_or(0, |index| index + 1);
@@ -221,8 +224,8 @@ impl Node {
 }
 
 impl Group {
-    /// Makes a new group's only member, or a restarted sole voter, the leader without waiting for a
-    /// timeout, and waits until the state machine is current.
+    /// Makes the only member of a new group, or a restarted sole voter, the leader without waiting
+    /// for an election timeout. Then waits until the state machine is current.
     async fn begin(&self) -> Result<(), String> {
         let (raft, me) = (self.inner.raft(), self.inner.node.0);
         let initialized = raft.is_initialized().await.map_err(|fatal| fatal.to_string())?;
@@ -233,7 +236,7 @@ impl Group {
             let members = BTreeMap::from([(me, openraft::BasicNode::new(""))]);
             raft.initialize(members).await.map_err(|error| error.to_string())?;
         }
-        // asked of the core: the metrics may lag behind
+        // The Raft core is queried directly, because the metrics may lag.
         let sole = raft
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([me]))
             .await
@@ -254,13 +257,14 @@ impl Group {
             .map_err(|error| error.to_string())
     }
 
-    /// From now on nobody hands the leadership to this node: the home of a store gets it back as soon as it answers, and
-    /// would take it along.
+    /// Refuses leadership transfers from now on. A store's home node gets leadership back as soon
+    /// as it responds, and would otherwise stop while holding it.
     pub(super) fn leave(&self) {
         self.inner.leaving.store(true, Ordering::SeqCst);
     }
 
-    /// Lets another voter lead, if this node does and there is one that can.
+    /// Transfers leadership to another voter, if this node is the leader and an eligible voter
+    /// exists.
     pub(super) async fn hand_over(&self) {
         let mut voters = self.members().voters;
         while self.inner.raft().is_leader()
@@ -273,10 +277,11 @@ impl Group {
         }
     }
 
-    /// Answers what was proposed, and stops. Who is alone makes the state durable before. With others it is in the log, as after a
-    /// crash: they have a new leader at this moment, and may wait for a disk that has to write whole databases.
+    /// Waits for pending proposals and stops the group. A sole member checkpoints first. With other
+    /// members, the state is left in the log, as after a crash: they have just changed leader, and
+    /// could be delayed by a disk that is flushing whole databases.
     pub(super) async fn end(&self) {
-        // whoever comes from now on is told; whoever is inside has a permit
+        // Every pending proposal holds a permit. Later proposals fail once the semaphore is closed.
         let all = self.inner.waiting.acquire_many(crate::group::MAX_WAITING);
         let stopped = all.await.map(drop);
         self.inner.waiting.close();
@@ -287,7 +292,7 @@ impl Group {
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", %error, group, "no checkpoint at the stop");
         }
-        // it may have been on its way to this node when that began to stop
+        // A transfer to this node may have been in progress when it began to stop.
         self.hand_over().await;
         let _ = self.inner.raft().shutdown().await;
     }

@@ -1,29 +1,31 @@
-//! What would be lost without a node, for administrators.
+//! Tells administrators what losing or removing a node would cost.
 
 use std::collections::BTreeSet;
 
 use super::{GroupView, StoreView, View, list};
 use crate::{GroupId, NodeId};
 
-/// What would be, if a node died at this moment and never came back.
+/// The consequences of losing a node permanently at this moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loss {
-    /// Stores of which it has the only complete replica.
+    /// The stores whose only complete replica is on the node.
     pub lost: Vec<GroupId>,
-    /// Stores that would stand still until an administrator promotes the other replica, which is complete as far as known.
+    /// The stores that would be unavailable until an administrator promotes the other replica,
+    /// which is believed to be complete.
     pub promotion: Vec<GroupId>,
-    /// Stores that would stand still until other nodes come back.
+    /// The stores that would be unavailable until other nodes return.
     pub still: Vec<GroupId>,
-    /// Stores that stand still already, and of which it has perhaps the only replica with everything.
+    /// The stores that are already unavailable, and whose only complete replica may be on the node.
     pub last: Vec<GroupId>,
-    /// Stores that stand still already; another node that answers has as much of them.
+    /// The stores that are already unavailable, and for which another reachable node has as much
+    /// data.
     pub stuck: Vec<GroupId>,
-    /// Nobody could change settings any more.
+    /// Whether settings would become read-only.
     pub read_only: bool,
 }
 
 impl Loss {
-    /// Whether everything would go on.
+    /// Returns whether losing the node would have no effect.
     pub fn is_nothing(&self) -> bool {
         *self == Self::default()
     }
@@ -72,19 +74,19 @@ impl std::fmt::Display for Loss {
     }
 }
 
-/// Whether most voters of a group would still answer without `node`.
+/// Returns whether a quorum of the group's voters would be reachable without `node`.
 fn goes_on(view: &View, group: &GroupView, node: NodeId) -> bool {
     let rest = group.voters.iter().filter(|voter| **voter != node && view.answers(**voter));
     rest.count() > group.voters.len() / 2
 }
 
-/// Other members that have everything.
+/// Returns the other members that are caught up.
 fn others(view: &View, group: &GroupView, node: NodeId) -> BTreeSet<NodeId> {
     let is_other = |id: &NodeId| *id != node && view.node(*id).is_some() && group.has(*id);
     group.ready.iter().copied().filter(is_other).collect()
 }
 
-/// What would be lost or stand still if `node` died now.
+/// Returns what would be lost or unavailable if `node` failed now.
 pub fn what_if_lost(view: &View, node: NodeId) -> Loss {
     let mut loss = Loss::default();
     if view.domain.voters.contains(&node) && !goes_on(view, &view.domain, node) {
@@ -94,7 +96,7 @@ pub fn what_if_lost(view: &View, node: NodeId) -> Loss {
         let Some(group) = &store.group else {
             if store.stuck.has(node) || store.replicas.contains(&node) {
                 let spare = others(view, &store.stuck, node).iter().any(|id| view.answers(*id));
-                // who is silent may have had more than all that answer
+                // An unreachable node may have more entries than all reachable ones.
                 match spare && view.answers(node) {
                     true => loss.stuck.push(store.id),
                     false => loss.last.push(store.id),
@@ -120,7 +122,8 @@ pub fn what_if_lost(view: &View, node: NodeId) -> Loss {
     loss
 }
 
-/// Whether `node` can be removed for ever without losing anything; otherwise what speaks against it, one sentence each.
+/// Checks that `node` can be removed permanently without loss. The error has one sentence per
+/// objection.
 pub fn can_remove(view: &View, node: NodeId) -> Result<(), Vec<String>> {
     let mut against = Vec::new();
     if view.nodes.iter().all(|other| other.id == node || other.draining) {
@@ -139,12 +142,12 @@ pub fn can_remove(view: &View, node: NodeId) -> Result<(), Vec<String>> {
     if against.is_empty() { Ok(()) } else { Err(against) }
 }
 
-/// Somebody else who answers has everything.
+/// Returns whether `node` is not a member, or another reachable member is caught up.
 fn survives(view: &View, group: &GroupView, node: NodeId) -> bool {
     !group.has(node) || others(view, group, node).iter().any(|other| view.answers(*other))
 }
 
-/// The other voters could go on without asking it.
+/// Returns whether the other voters have a quorum without `node`.
 fn decides(view: &View, group: &GroupView, node: NodeId) -> bool {
     !group.voters.contains(&node) || goes_on(view, group, node)
 }
@@ -178,7 +181,7 @@ fn against_removal(view: &View, store: &StoreView, node: NodeId) -> Option<Strin
     })
 }
 
-/// The same for a store that nobody leads.
+/// Returns the objection to removing `node` for a store without a leader.
 fn against_removal_of_stuck(view: &View, store: &StoreView, node: NodeId) -> String {
     let (id, mailboxes) = (store.id.0, store.mailboxes);
     let rest: BTreeSet<NodeId> =
@@ -199,7 +202,8 @@ fn against_removal_of_stuck(view: &View, store: &StoreView, node: NodeId) -> Str
     }
 }
 
-/// Whether `node` can leave: it has been emptied, and nothing is lost with it. Otherwise what it waits for.
+/// Checks that `node` has been drained and can leave without loss. The error lists what is
+/// outstanding.
 pub fn can_leave(view: &View, node: NodeId) -> Result<(), Vec<String>> {
     let mut against = can_remove(view, node).err().unwrap_or_default();
     for store in &view.stores {

@@ -1,31 +1,30 @@
-//! How a group gets from the members that it has to those that it should have.
+//! Moves a group from its current membership to its target membership.
 
 use std::collections::BTreeSet;
 
 use super::{GroupView, View, list};
 use crate::NodeId;
 
-/// What a group should come to.
+/// The desired membership of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// All members.
+    /// All members, including the voters.
     pub members: BTreeSet<NodeId>,
-    /// Those of them that vote.
     pub voters: BTreeSet<NodeId>,
-    /// Who should lead; `None`: whoever does.
+    /// The preferred leader, or `None` if any voter may lead.
     pub home: Option<NodeId>,
 }
 
-/// One change of the members of a group, or of its leader.
+/// One change of a group's membership or leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberStep {
-    /// Adds a member without a vote.
+    /// Adds a non-voting member.
     AddLearner(NodeId),
-    /// Makes exactly these the voters; who voted until now stays a learner.
+    /// Replaces the set of voters. Former voters become learners.
     SetVoters(BTreeSet<NodeId>),
-    /// Takes a member that does not vote out.
+    /// Removes a learner.
     Remove(NodeId),
-    /// Gives the leadership to a voter.
+    /// Transfers leadership to a voter.
     Transfer(NodeId),
 }
 
@@ -40,10 +39,10 @@ impl std::fmt::Display for MemberStep {
     }
 }
 
-/// The next change of a group towards its target and why, or `None` if there is nothing to do now. To be carried out by
-/// the group's leader, which asks again when it is done.
+/// Returns a group's next change towards its target and the reason, or `None` if there is nothing
+/// to do now. The group's leader performs the change and then calls this again.
 pub fn next_step(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
-    // first, since a full disk takes no other change either
+    // The disk check comes first, because a leader with a full disk cannot commit any other change.
     leave_full_disk(view, group, target)
         .or_else(|| add(view, group, target))
         .or_else(|| change_voters(view, group, target))
@@ -79,8 +78,9 @@ fn change_voters(view: &View, group: &GroupView, target: &Target) -> Option<(Mem
     Some((MemberStep::SetVoters(voters), why))
 }
 
-/// The voters that come next. Who has no successor yet keeps the vote, those that answer first; and growth passes over
-/// even numbers, which need one more answer without bearing one more loss.
+/// Returns the next set of voters. Outgoing voters without a replacement keep their vote, reachable
+/// ones first. Growth skips even sizes, which need a larger quorum without tolerating more
+/// failures.
 fn next_voters(view: &View, group: &GroupView, target: &Target) -> BTreeSet<NodeId> {
     let mut voters: BTreeSet<NodeId> = group.voters.intersection(&target.voters).copied().collect();
     let mut new: Vec<NodeId> = target
@@ -107,7 +107,7 @@ fn next_voters(view: &View, group: &GroupView, target: &Target) -> BTreeSet<Node
     voters
 }
 
-/// It answers and has everything.
+/// Returns whether the node is reachable and caught up.
 fn is_complete(view: &View, group: &GroupView, node: NodeId) -> bool {
     view.answers(node) && group.ready.contains(&node)
 }
@@ -128,7 +128,8 @@ fn remove(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep
     Some((MemberStep::Remove(*surplus), why))
 }
 
-/// A leader whose disk is full refuses everything. Another replica that has room can take it.
+/// Transfers leadership from a leader that is low on disk space, and so refuses writes, to a
+/// replica with enough space.
 fn leave_full_disk(
     view: &View,
     group: &GroupView,

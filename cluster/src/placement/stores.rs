@@ -1,14 +1,14 @@
-//! Where the replicas of a store should be.
+//! Chooses the home and the replicas of a store.
 
 use std::collections::BTreeSet;
 
 use super::{Action, GroupView, Load, Order, StoreView, View, list};
 use crate::NodeId;
 
-/// Replicas that one node fills at the same time.
+/// The maximum number of replicas that catch up on one node at the same time.
 const MAX_FILLING: usize = 2;
 
-/// What should change about a store now: one thing at a time.
+/// Returns the next change for a store. Only one change is made at a time.
 pub(super) fn plan(view: &View, store: &StoreView, load: &mut Load) -> Option<Action> {
     let remove =
         |why: &str| Some(Action { order: Order::RemoveStore(store.id), why: why.to_owned() });
@@ -36,7 +36,7 @@ pub(super) fn plan(view: &View, store: &StoreView, load: &mut Load) -> Option<Ac
     Some(Action { order: Order::Store { store: store.id, home, replicas }, why })
 }
 
-/// New home, new replicas, reason.
+/// The new home, the new replicas and the reason.
 type Wish = (NodeId, BTreeSet<NodeId>, String);
 
 struct Desk<'a> {
@@ -50,24 +50,24 @@ impl Desk<'_> {
         self.view.answers(node) && self.group.ready.contains(&node)
     }
 
-    /// Replicas that may be counted on.
+    /// Returns the replicas on usable nodes.
     fn good(&self) -> impl Iterator<Item = NodeId> {
         self.store.replicas.iter().copied().filter(|node| self.view.is_usable(*node))
     }
 
-    /// Those of them that are there and complete.
+    /// Counts the usable replicas that are reachable and caught up.
     fn complete(&self) -> usize {
         self.good().filter(|node| self.is_complete(*node)).count()
     }
 
-    /// Replicas that there should be: as many as wanted, or as there are nodes. Silent nodes count: they may come back,
-    /// and fewer voters would be no help.
+    /// Returns the desired number of replicas, limited by the number of nodes. Unreachable nodes
+    /// count, because they may return and fewer voters would not help.
     fn want(&self) -> usize {
         let nodes = self.view.nodes.iter().filter(|node| !node.draining).count();
         usize::from(self.store.wanted).clamp(1, nodes.max(1))
     }
 
-    /// No replica is being filled.
+    /// Returns whether no replica is catching up.
     fn is_settled(&self) -> bool {
         let view = self.view;
         self.store.replicas.iter().all(|node| !view.answers(*node) || self.is_complete(*node))
@@ -77,8 +77,8 @@ impl Desk<'_> {
         self.view.site(node) == self.view.site(self.store.home)
     }
 
-    /// The home goes on to another replica when its node is emptied or was removed, or was silent for so long that its
-    /// replica has been replaced.
+    /// Moves the home to another replica if its node is draining, was removed, or has been
+    /// unreachable for so long that its replica was replaced.
     fn other_home(&self, load: &Load) -> Option<Wish> {
         let (view, store) = (self.view, self.store);
         let has_replica = store.replicas.contains(&store.home);
@@ -98,7 +98,8 @@ impl Desk<'_> {
         Some((home, replicas, view.trouble(store.home)))
     }
 
-    /// A node that leads no mailboxes, since it is new, was emptied or was away, gets a store of one in its site that leads several.
+    /// Moves the home from a node with several stores to a node in the same site that leads no
+    /// mailboxes, because it is new, was drained or was down.
     fn give_home(&self, load: &Load) -> Option<Wish> {
         let (view, store) = (self.view, self.store);
         let idle_store = store.retired || store.mailboxes == 0;
@@ -114,7 +115,7 @@ impl Desk<'_> {
         Some((home, store.replicas.clone(), format!("{home} leads no mailboxes")))
     }
 
-    /// One more replica: too few are left, or the others are in the wrong site.
+    /// Adds a replica if there are too few, or if one is outside the home's site.
     fn add(&self, load: &Load) -> Option<Wish> {
         let (view, store) = (self.view, self.store);
         if !self.is_settled() {
@@ -156,7 +157,7 @@ impl Desk<'_> {
         Some((store.home, replicas, why))
     }
 
-    /// One replica fewer, once there are enough complete ones without it.
+    /// Removes a replica once enough complete replicas exist without it.
     fn drop(&self, load: &Load) -> Option<Wish> {
         let (view, store) = (self.view, self.store);
         if !self.is_settled() || self.complete() < self.want() {
@@ -190,7 +191,7 @@ impl Desk<'_> {
         Some((store.home, replicas, why))
     }
 
-    /// Enough complete replicas remain without it.
+    /// Returns whether enough complete replicas remain without `node`.
     fn may_go(&self, node: NodeId) -> bool {
         self.complete() - usize::from(self.is_complete(node)) >= self.want()
     }

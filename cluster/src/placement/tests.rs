@@ -1,4 +1,4 @@
-//! Tables: one situation, what is done about it.
+//! Table-driven tests of placement decisions.
 
 mod random;
 
@@ -10,7 +10,8 @@ fn set(nodes: &[u64]) -> BTreeSet<NodeId> {
     nodes.iter().map(|node| NodeId(*node)).collect()
 }
 
-/// Nodes written as `1a 2a 3b!`: number, site, `!` long silent, `?` silent for a moment, `-` draining.
+/// Parses nodes written as `1a 2a 3b!`: the id, the site, and `!` (long unreachable), `?` (briefly
+/// unreachable) or `-` (draining).
 fn nodes(text: &str) -> Vec<NodeView> {
     let node = |word: &str| {
         let digits: String = word.chars().take_while(char::is_ascii_digit).collect();
@@ -29,7 +30,7 @@ fn nodes(text: &str) -> Vec<NodeView> {
     text.split_whitespace().map(node).collect()
 }
 
-/// A group with a leader; all that answer have everything, but for `behind`.
+/// Builds a group with a leader. All reachable members are caught up, except those in `behind`.
 fn group(nodes: &[NodeView], voters: &[u64], learners: &[u64], behind: &[u64]) -> GroupView {
     let answering: BTreeSet<NodeId> = nodes.iter().filter(|n| n.answers).map(|n| n.id).collect();
     let members: BTreeSet<NodeId> = &set(voters) | &set(learners);
@@ -58,26 +59,26 @@ fn the_domain_group_has_an_odd_number_of_voters_spread_over_the_sites() {
         ("1a 2a 3a 4a", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2a 3a 4a 5a", &[1, 2, 3], &[1, 2, 3, 4, 5]),
         ("1a 2a 3a 4a 5a 6a 7a", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
-        // two sites: the larger one has the majority, and keeps it when the other one grows
+        // With two sites, the larger one has the quorum and keeps it when the other grows.
         ("1a 2a 3b", &[1], &[1, 2, 3]),
         ("1a 2a 3a 4b 5b 6b", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
         ("1a 2a 3a 4b 5b 6b 7b", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
         ("1a 2b", &[1], &[1]),
-        // the only voter is being emptied: the other one takes its place, in whatever site
+        // The only voter is draining, so the other node replaces it regardless of site.
         ("1a 2a-", &[2], &[1]),
         ("1a 2b-", &[2], &[1]),
-        // three sites: none has a majority
+        // With three sites, no site has a quorum.
         ("1a 2a 3b 4c", &[1, 2, 3], &[1, 3, 4]),
         ("1a 2a 3a 4b 5b 6c", &[1, 2, 3], &[1, 2, 4, 5, 6]),
         ("1a 2a 3a 4a 5a 6b 7c", &[1, 2, 3], &[1, 6, 7]),
-        // a voter that is silent for a moment stays; for long, it goes if there is another
+        // A briefly unreachable voter stays. A long-unreachable one is replaced if possible.
         ("1a 2a 3a? 4a", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2a 3a! 4a", &[1, 2, 3], &[1, 2, 4]),
         ("1a 2a 3a!", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2a 3a! 4a!", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2a 3a- 4a", &[1, 2, 3], &[1, 2, 4]),
         ("1a 2a 3a-", &[1, 2, 3], &[1, 2, 3]),
-        // a removed one goes in any case
+        // A removed voter is always dropped.
         ("1a 2a", &[1, 2, 3], &[1]),
         ("1a 2a 4a", &[1, 2, 3], &[1, 2, 4]),
     ] {
@@ -113,10 +114,10 @@ fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
     let cases = [
         case("1a 2a 3a", &[1], &[], &[], three, three, None, Some(AddLearner(NodeId(2)))),
         case("1a 2a! 3a", &[1], &[], &[], three, three, None, Some(AddLearner(NodeId(3)))),
-        // growth passes over two voters
+        // Growth skips the two-voter configuration.
         case("1a 2a 3a", &[1], &[2, 3], &[3], three, three, None, None),
         case("1a 2a 3a", &[1], &[2, 3], &[], three, three, None, Some(SetVoters(set(three)))),
-        // a successor first, then the vote
+        // The replacement must catch up before the vote moves.
         case("1a 2a 3a! 4a", three, &[4], &[4], &[1, 2, 4], &[1, 2, 4], None, None),
         case(
             "1a 2a 3a! 4a",
@@ -138,16 +139,16 @@ fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
             None,
             Some(Remove(NodeId(3))),
         ),
-        // two of three silent: nobody can change anything, and nothing is tried
+        // With two of three voters unreachable, no change is possible and none is attempted.
         case("1a 2a! 3a!", three, &[], &[], three, three, None, None),
         case("1a 2a! 3a", &[1], &[2, 3], &[], three, three, None, None),
-        // the removed one goes, and two replicas have one voter
+        // The removed node is dropped, and two replicas have one voter.
         case("1a 2a", three, &[], &[], &[1, 2], &[1], None, Some(SetVoters(set(&[1])))),
         case("1a 2a", &[1], &[2, 3], &[], &[1, 2], &[1], None, Some(Remove(NodeId(3)))),
-        // not while the one that would be left is incomplete
+        // Nothing changes while the remaining replica is incomplete.
         case("1a 2a", &[1, 2], &[], &[2], &[2], &[2], None, None),
         case("1a 2a", &[2], &[1], &[2], &[2], &[2], None, None),
-        // of those without a successor the silent one goes first
+        // Among the outgoing voters, the unreachable one is replaced first.
         case(
             "1a 2a! 3a 4a 5a",
             three,
@@ -158,10 +159,11 @@ fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
             None,
             Some(SetVoters(set(&[1, 3, 4]))),
         ),
-        // nor voters of whom most are silent, nor away with the one that is complete
+        // The new voters must have a reachable quorum, and the only complete replica is never
+        // removed.
         case("1a 2a? 3a? 4a 5a", &[1, 2, 3, 4, 5], &[], &[], three, three, None, None),
         case("1a 2a! 4a", &[1], &[2, 4], &[], &[2], &[2], None, None),
-        // home again
+        // Leadership returns to the home node.
         case("1a 2a 3a", three, &[], &[], three, three, Some(2), Some(Transfer(NodeId(2)))),
         case("1a 2a 3a", three, &[], &[2], three, three, Some(2), None),
         case("1a 2a! 3a", three, &[], &[], three, three, Some(2), None),
@@ -198,7 +200,7 @@ fn a_home_that_has_just_come_back_does_not_lead_at_once() {
     assert!(next_step(&view, &view.domain, &target).is_some());
 }
 
-/// A store whose replicas are all in its group.
+/// Builds a store whose replicas are all members of its group.
 fn store(nodes: &[NodeView], home: u64, replicas: &[u64], wanted: u8, behind: &[u64]) -> StoreView {
     StoreView {
         id: GroupId(1),
@@ -216,21 +218,22 @@ fn store(nodes: &[NodeView], home: u64, replicas: &[u64], wanted: u8, behind: &[
 
 #[test]
 fn replicas_are_as_many_as_wanted_in_the_site_of_the_home_where_that_can_be() {
-    // nodes, home, replicas, wanted, behind, then home and replicas that should be
+    // The columns are the nodes, home, replicas, desired count, lagging replicas, and the expected
+    // home and replicas.
     let unchanged = None;
     for (text, home, replicas, wanted, behind, result) in [
         ("1a 2a 3a", 1, &[1][..], 3, &[][..], Some((1, &[1, 2][..]))),
         ("1a 2a 3a", 1, &[1, 2], 3, &[], Some((1, &[1, 2, 3]))),
-        ("1a 2a 3a", 1, &[1, 2], 3, &[2], unchanged), // one at a time
+        ("1a 2a 3a", 1, &[1, 2], 3, &[2], unchanged), // Replicas are added one at a time.
         ("1a 2a 3a", 1, &[1, 2, 3], 3, &[], unchanged),
         ("1a 2a", 1, &[1, 2], 3, &[], unchanged),
         ("1a 2b 3a", 1, &[1], 3, &[], Some((1, &[1, 3]))),
         ("1a 2b 3b", 1, &[1], 2, &[], Some((1, &[1, 2]))),
-        // a node of the site came: the replica abroad moves
+        // A node has joined the home's site, so the off-site replica moves there.
         ("1a 2b 3a", 1, &[1, 2], 2, &[], Some((1, &[1, 2, 3]))),
         ("1a 2b 3a", 1, &[1, 2, 3], 2, &[3], unchanged),
         ("1a 2b 3a", 1, &[1, 2, 3], 2, &[], Some((1, &[1, 3]))),
-        // silent: for a moment nothing, for long a successor, without one nothing
+        // A brief outage changes nothing. A long one causes a replacement, if a node is available.
         ("1a 2a 3a? 4a", 1, &[1, 2, 3], 3, &[], unchanged),
         ("1a 2a 3a! 4a", 1, &[1, 2, 3], 3, &[], Some((1, &[1, 2, 3, 4]))),
         ("1a 2a 3a! 4a", 1, &[1, 2, 3, 4], 3, &[4], unchanged),
@@ -239,20 +242,20 @@ fn replicas_are_as_many_as_wanted_in_the_site_of_the_home_where_that_can_be() {
         ("1a! 2a 3a", 1, &[1, 2, 3], 3, &[], unchanged),
         ("1a! 2a 3a 4a", 1, &[1, 2, 3], 3, &[], Some((1, &[1, 2, 3, 4]))),
         ("1a! 2a 3a 4a", 1, &[1, 2, 3, 4], 3, &[], Some((2, &[1, 2, 3, 4]))),
-        // emptied
+        // A node is draining.
         ("1a- 2a 3a 4a", 1, &[1, 2, 3], 3, &[], Some((2, &[1, 2, 3]))),
         ("1a- 2a 3a 4a", 2, &[1, 2, 3], 3, &[], Some((2, &[1, 2, 3, 4]))),
         ("1a- 2a", 1, &[1, 2], 3, &[2], unchanged),
         ("1a- 2a", 2, &[1, 2], 3, &[], Some((2, &[2]))),
-        // removed
+        // A node was removed.
         ("2a 3a", 1, &[1, 2, 3], 3, &[], Some((2, &[2, 3]))),
-        // fewer wanted
+        // The desired count was reduced.
         ("1a 2a 3a", 1, &[1, 2, 3], 1, &[], Some((1, &[1, 2]))),
     ] {
         let nodes = nodes(text);
         let mut item = store(&nodes, home, replicas, wanted, behind);
         if let Some(group) = &mut item.group {
-            // what is not listed any more has died
+            // An unlisted node is not ready.
             group.ready.retain(|id| nodes.iter().any(|node| node.id == *id));
         }
         let domain = group(&nodes, &[2], &[], &[]);
@@ -290,7 +293,8 @@ fn a_node_that_leads_nothing_gets_a_store_of_one_that_leads_several() {
     };
     assert_eq!(plans("1a 2a 3a", [1, 2, 1], 60), [(1, 3)]);
     assert_eq!(plans("1a 2a 3a", [1, 1, 1], 60), [(1, 2), (2, 3)], "and the other one keeps one");
-    // the third node has taken the place of a dead one, whose store went to the first, and has only the empty one that it began
+    // The third node has replaced a dead node, whose store moved to the first. It has only its own
+    // empty store.
     let three = nodes("1a 2a 3a");
     let all = [1, 2, 3];
     let stores =
@@ -340,16 +344,17 @@ fn new_replicas_go_to_nodes_with_few_of_them_and_with_room() {
 fn a_leader_without_room_hands_over_and_gets_it_back_when_it_has_room_again() {
     let rules = Rules::default();
     let (low, some, enough) = (Some(rules.low_disk - 1), Some(rules.low_disk), Some(rules.room));
-    // leader, free bytes of nodes 1 (the home), 2 and 3, who gets the leadership
+    // The columns are the leader, the free bytes of nodes 1 (the home), 2 and 3, and the expected
+    // new leader.
     for (leader, free, next) in [
         (1, [enough, enough, enough], None),
         (1, [some, enough, enough], None),
         (1, [low, enough, Some(rules.room + 1)], Some(3)),
         (1, [low, some, enough], Some(3)),
-        (1, [low, some, some], None),    // nobody could take more
-        (1, [low, None, None], Some(3)), // they have not said
+        (1, [low, some, some], None), // In the previous case, no other node has enough space.
+        (1, [low, None, None], Some(3)), // In the previous case, the other nodes have not reported their free space.
         (3, [low, enough, enough], None),
-        (3, [some, enough, enough], None), // or it would go back and forth
+        (3, [some, enough, enough], None), // In the previous case, a transfer would make leadership flap.
         (3, [enough, enough, enough], Some(1)),
         (3, [some, enough, low], Some(2)),
         (3, [enough, enough, low], Some(1)),
@@ -357,7 +362,7 @@ fn a_leader_without_room_hands_over_and_gets_it_back_when_it_has_room_again() {
     ] {
         let mut nodes = nodes("1a 2a 3a");
         nodes.iter_mut().zip(free).for_each(|(node, free)| node.disk_free = free);
-        // a change of the members would be refused by a full disk, so it comes later
+        // A full disk would refuse a membership change, so the transfer comes first.
         for (replicas, other) in [(&[1, 2, 3][..], None), (&[1, 2, 3, 4], Some(4))] {
             let mut nodes = nodes.clone();
             nodes.extend(other.into_iter().flat_map(|_| super::tests::nodes("4a")));
@@ -382,7 +387,7 @@ fn of_two_replicas_one_votes_and_of_four_three() {
         ("1a 2a", 1, &[1, 2][..], &[1][..], &[][..], &[1][..]),
         ("1a 2a", 2, &[1, 2], &[1], &[2], &[1]),
         ("1a 2a", 2, &[1, 2], &[1], &[], &[2]),
-        ("1a! 2a", 1, &[1, 2], &[1], &[], &[2]), // and next_step cannot: it needs an explicit order
+        ("1a! 2a", 1, &[1, 2], &[1], &[], &[2]), // In the previous case, `next_step` cannot reach the target, which needs an explicit promotion.
         ("1a 2a 3a", 1, &[1, 2, 3], &[1], &[], &[1, 2, 3]),
         ("1a 2a 3a 4a", 1, &[1, 2, 3, 4], &[1, 2, 3], &[], &[1, 2, 3]),
         ("1a 2a 3a! 4a", 1, &[1, 2, 3, 4], &[1, 2, 3], &[4], &[1, 2, 3]),
@@ -431,7 +436,8 @@ fn a_retired_store_is_forgotten_only_when_it_is_empty_and_is_led() {
 
 #[test]
 fn administrators_are_told_what_hangs_on_a_node() {
-    // nodes, replicas (voters), learners, behind, of which node, what
+    // The columns are the nodes, voters, learners, lagging replicas, the lost node and the expected
+    // message.
     for (text, voters, learners, behind, node, says) in [
         ("1a 2a 3a", &[1, 2, 3][..], &[][..], &[][..], 1, "everything would go on"),
         (

@@ -1,11 +1,11 @@
-//! Who should vote.
+//! Chooses the voters of groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{GroupView, MAX_VOTERS, StoreView, View};
 use crate::NodeId;
 
-/// The largest odd number of voters that `nodes` nodes allow.
+/// Returns the largest odd number of voters that `nodes` nodes allow.
 fn odd(nodes: usize) -> usize {
     match nodes.min(MAX_VOTERS) {
         0 => 0,
@@ -14,16 +14,16 @@ fn odd(nodes: usize) -> usize {
     }
 }
 
-/// How willingly a node is taken; smaller is better.
+/// The preference for a node as a voter. Lower ranks are chosen first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// It votes, and nothing speaks against it.
+    /// The node is a healthy voter.
     Votes,
-    /// It could vote at once.
+    /// The node could vote immediately.
     Ready,
-    /// It votes, but is being emptied or has been silent for long.
+    /// The node is a voter, but is draining or has long been unreachable.
     Replaceable,
-    /// It will be able to vote.
+    /// The node can vote once it has caught up.
     Coming,
 }
 
@@ -39,8 +39,9 @@ fn rank(view: &View, id: NodeId) -> Option<Rank> {
     }
 }
 
-/// The voters of the domain group: an odd number, spread over the sites so that with three sites or more none has a
-/// majority; with two, the one that has it keeps it. Who votes stays unless it should be replaced and can be.
+/// Chooses an odd number of voters for the domain group. With three or more sites, no site has a
+/// quorum; with two, the site that has the quorum keeps it. A current voter stays unless it should
+/// and can be replaced.
 pub(super) fn of_domain(view: &View) -> BTreeSet<NodeId> {
     let mut candidates: Vec<(Rank, NodeId)> =
         view.nodes.iter().filter_map(|node| Some((rank(view, node.id)?, node.id))).collect();
@@ -56,7 +57,7 @@ pub(super) fn of_domain(view: &View) -> BTreeSet<NodeId> {
     choose(view, &candidates, number)
 }
 
-/// Chooses up to `number`; fewer where the sites do not allow as many.
+/// Chooses `number` voters, or fewer if the site quotas do not allow that many.
 fn choose(view: &View, candidates: &[(Rank, NodeId)], number: usize) -> BTreeSet<NodeId> {
     let quotas = quotas(view, candidates, number);
     let mut taken: BTreeMap<&str, usize> = BTreeMap::new();
@@ -79,13 +80,13 @@ fn choose(view: &View, candidates: &[(Rank, NodeId)], number: usize) -> BTreeSet
     chosen
 }
 
-/// How many voters each site may have.
+/// Returns the maximum number of voters for each site.
 fn quotas<'a>(
     view: &'a View,
     candidates: &[(Rank, NodeId)],
     number: usize,
 ) -> BTreeMap<&'a str, usize> {
-    // voters and nodes of each site
+    // The values are the numbers of voters and nodes in each site.
     let mut sites: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for (_, id) in candidates {
         let Some(site) = view.site(*id) else { continue };
@@ -95,7 +96,7 @@ fn quotas<'a>(
     }
     let half = number / 2;
     match sites.len() {
-        // one voter is spread over nothing, and may have to leave a site of its own
+        // A single voter needs no spreading, and may have to move to another site.
         _ if number == 1 => sites.into_keys().map(|site| (site, 1)).collect(),
         1 => sites.into_keys().map(|site| (site, number)).collect(),
         2 => {
@@ -111,8 +112,9 @@ fn quotas<'a>(
     }
 }
 
-/// The voters of a store's group: all replicas if they are odd in number, one fewer if not. Of two replicas only one votes:
-/// the other one takes over when an administrator says so, who then knows what may be missing.
+/// Chooses the voters of a store's group: all replicas if their number is odd, and one fewer
+/// otherwise. Of two replicas only one votes. The other takes over only on the order of an
+/// administrator, who is then told what may be missing.
 pub(super) fn of_store(view: &View, store: &StoreView, group: &GroupView) -> BTreeSet<NodeId> {
     let mut order: Vec<(u8, bool, NodeId)> = store
         .replicas
@@ -122,7 +124,7 @@ pub(super) fn of_store(view: &View, store: &StoreView, group: &GroupView) -> BTr
             let complete = answers && group.ready.contains(id);
             let home = *id == store.home;
             let class = match group.voters.contains(id) {
-                // not even if it is behind for a moment
+                // A reachable voter keeps its vote even if it lags briefly.
                 true if answers => 0,
                 false if complete && home => 0,
                 false if complete => 1,

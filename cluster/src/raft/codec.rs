@@ -1,8 +1,9 @@
-//! openraft's types as bytes in our log and state machines.
+//! The storage encoding of openraft's types, for the log and the state machines.
 //!
-//! What is stored has its own shape here, so that a newer openraft reads what an older one wrote. An
-//! entry is: term (8), leader (8), kind (1), then nothing, the command, or the membership. The command
-//! is not serialized once more: a mail of 8 MiB is copied as seldom as possible.
+//! The stored types are defined here, so that a newer openraft can read what an older one wrote. An
+//! entry consists of the term (8 bytes), leader (8) and kind (1), followed by nothing, the command
+//! or the membership. The command is not serialised again, so that a message of 8 MiB is copied as
+//! rarely as possible.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +25,7 @@ const MEMBERSHIP: u8 = 2;
 /// The voters and learners of a group.
 type Members = openraft::Membership<u64, BasicNode>;
 
-/// Term, leader, index.
+/// The term, leader and index.
 type StoredLogId = (u64, u64, u64);
 
 #[derive(Serialize, Deserialize)]
@@ -34,7 +35,7 @@ struct StoredVote {
     committed: bool,
 }
 
-/// Voters (two sets while they change), and the address of everybody.
+/// The voters (two sets during joint consensus) and the address of every member.
 #[derive(Default, Serialize, Deserialize)]
 struct StoredMembers {
     voters: Vec<BTreeSet<u64>>,
@@ -52,12 +53,12 @@ fn unreadable(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{what} in the log cannot be read"))
 }
 
-/// Any small value.
+/// Encodes a small value with postcard.
 pub(crate) fn to_bytes<T: Serialize>(value: &T) -> io::Result<Bytes> {
     postcard::to_allocvec(value).map(Bytes::from).map_err(io::Error::other)
 }
 
-/// The opposite of [`to_bytes`].
+/// Decodes the output of [`to_bytes`].
 pub(crate) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     postcard::from_bytes(bytes).map_err(|_| unreadable("a value"))
 }
@@ -86,29 +87,25 @@ fn load_members(stored: StoredMembers) -> io::Result<Members> {
     Members::new(stored.voters, nodes).map_err(|_| unreadable("a membership"))
 }
 
-/// A position in the log.
 pub(crate) fn encode_log_id(log_id: &LogId) -> io::Result<Bytes> {
     to_bytes(&store_log_id(log_id))
 }
 
-/// The opposite of [`encode_log_id`].
 pub(crate) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
     from_bytes(bytes).map(load_log_id)
 }
 
-/// A vote.
 pub(crate) fn encode_vote(vote: &Vote) -> io::Result<Bytes> {
     let (term, node) = (vote.leader_id.term, vote.leader_id.node_id);
     to_bytes(&StoredVote { term, node, committed: vote.committed })
 }
 
-/// The opposite of [`encode_vote`].
 pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
     let StoredVote { term, node, committed } = from_bytes(bytes)?;
     Ok(Vote { leader_id: LeaderId { term, node_id: node }, committed })
 }
 
-/// Bytes of [`encode_entry`], exact for commands.
+/// Returns the size of [`encode_entry`]'s output. The result is exact for commands.
 pub(crate) fn entry_size(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(proposal) => HEADER + proposal.0.len(),
@@ -116,7 +113,7 @@ pub(crate) fn entry_size(entry: &Entry) -> usize {
     }
 }
 
-/// Appends an entry without its index, which the log keeps.
+/// Appends an entry to `out` without its index, which the log stores separately.
 pub(crate) fn put_entry(entry: &Entry, out: &mut impl BufMut) -> io::Result<()> {
     let (leader, _) = entry.log_id_parts();
     let members;
@@ -135,14 +132,14 @@ pub(crate) fn put_entry(entry: &Entry, out: &mut impl BufMut) -> io::Result<()> 
     Ok(())
 }
 
-/// An entry without its index.
+/// Encodes an entry without its index.
 pub(crate) fn encode_entry(entry: &Entry) -> io::Result<Bytes> {
     let mut bytes = Vec::with_capacity(entry_size(entry));
     put_entry(entry, &mut bytes)?;
     Ok(bytes.into())
 }
 
-/// The entry with this index.
+/// Decodes the entry at `index`.
 pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<Entry> {
     let number = |at: usize| -> Option<u64> {
         Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?))
@@ -161,7 +158,7 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<Entry> {
     Ok(Entry { log_id, payload })
 }
 
-/// The position that a state machine stores with its effects.
+/// Encodes the position that a state machine stores with its effects.
 pub(crate) fn applied(log_id: &LogId, membership: &Membership) -> io::Result<Applied> {
     let stored = StoredPosition {
         log_id: store_log_id(log_id),
@@ -171,7 +168,7 @@ pub(crate) fn applied(log_id: &LogId, membership: &Membership) -> io::Result<App
     Ok(Applied { index: log_id.index, opaque: to_bytes(&stored)?.to_vec() })
 }
 
-/// The opposite of [`applied`].
+/// Decodes the output of [`encode_position`].
 pub(crate) fn position(applied: Option<&Applied>) -> io::Result<(Option<LogId>, Membership)> {
     let Some(applied) = applied else { return Ok((None, Membership::default())) };
     let stored: StoredPosition = from_bytes(&applied.opaque)?;

@@ -1,11 +1,11 @@
-//! Any bytes as what a record of the log, or the position of a state machine, holds.
+//! The fuzz target for log record payloads and state machine positions.
 
 use bytes::Bytes;
 
 use super::codec;
 use crate::Applied;
 
-/// Decodes in every way. What can be decoded must encode to something that decodes to the same.
+/// Tries every decoder, and checks that each decoded value round-trips.
 pub(crate) fn stored(payload: &Bytes) {
     if let Ok(log_id) = codec::decode_log_id(payload) {
         let again = codec::encode_log_id(&log_id).and_then(|bytes| codec::decode_log_id(&bytes));
@@ -22,7 +22,7 @@ pub(crate) fn stored(payload: &Bytes) {
     }
 }
 
-/// A position begins with a log id.
+/// Checks that a position round-trips. Its encoding begins with the log id that supplied `index`.
 fn position(index: u64, opaque: &[u8]) {
     let stored = Applied { index, opaque: opaque.to_vec() };
     let Ok((Some(log_id), membership)) = codec::position(Some(&stored)) else { return };
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn mutated_entries_votes_and_positions_are_read_back_the_same_or_refused() {
-        // a position with two sets of voters, and an entry with the same membership
+        // The seeds are a position with two voter sets, and an entry with the same membership.
         let members = b"\x02\x01\x01\x02\x01\x02\x02\x01\x03a:1\x02\x03b:2";
         let position = [&[3, 1, 172, 2, 1, 3, 1, 172, 2][..], members].concat();
         let entry = [&[3, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2][..], members].concat();

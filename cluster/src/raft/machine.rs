@@ -1,4 +1,4 @@
-//! Our state machines as openraft's: each on one thread of its own.
+//! Adapts state machines to openraft. Each state machine runs on a dedicated thread.
 
 use std::{
     collections::BTreeSet,
@@ -28,45 +28,46 @@ use crate::{
     Applied, Command, Environment, MachineError, OpenError, Schema, StateMachine, failpoint, watch,
 };
 
-/// Entries that one transaction takes at most.
+/// The maximum number of entries in one transaction.
 const BATCH_ENTRIES: usize = 1024;
 
 type Job = Box<dyn FnOnce(&mut dyn StateMachine) + Send>;
 
-/// What is counted of a group since its last checkpoint.
+/// The entries and bytes that a group has applied since its last checkpoint.
 #[derive(Debug, Default)]
 pub(crate) struct Load {
     pub entries: AtomicU64,
     pub bytes: AtomicU64,
 }
 
-/// A state machine on its thread. Cheap to clone.
+/// A handle to a state machine on its thread. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Handle {
     jobs: mpsc::UnboundedSender<Job>,
     failure: Arc<OnceLock<String>>,
-    /// Whether that was since the database is damaged.
+    /// Whether the failure was [`MachineError::Damaged`].
     damaged: Arc<AtomicBool>,
     /// Whether the failure was [`MachineError::DiskFull`].
     disk_full: Arc<AtomicBool>,
     pub load: Arc<Load>,
-    /// What the copy holds that is kept for sending.
+    /// The metadata of the snapshot that is cached for sending.
     kept: Arc<Mutex<Option<SnapshotMeta>>>,
     scratch: Arc<Scratch>,
-    /// Steps of the machine's schema.
+    /// The state machine's schema version.
     pub schema: Schema,
 }
 
-/// Where copies of the state machine are built.
+/// The directory in which snapshots are built.
 struct Scratch {
     folder: PathBuf,
     env: Environment,
-    /// Held while one is built: whoever waited for it may be gone, and the next one must not get in its way.
+    /// Held while a snapshot is being built. The requester may have been cancelled, and the next
+    /// build must not interfere with the running one.
     building: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Handle {
-    /// Starts the thread. Copies are built in folders below `scratch`, which need not exist.
+    /// Starts the thread. Snapshots are built in subdirectories of `scratch`, which need not exist.
     pub(crate) fn start(
         env: &Environment,
         name: &str,
@@ -90,8 +91,9 @@ impl Handle {
         Ok(Self { jobs, failure, damaged, disk_full, load, kept, scratch, schema })
     }
 
-    /// Says what the copy holds that the next receiver gets; `None`: a new one is made for it. openraft takes the receiver's log to
-    /// end where the present snapshot does, so that one must never be newer than what is sent.
+    /// Records the position of the snapshot that the next receiver will get, or `None` if a new one
+    /// will be built. openraft assumes that the receiver's log ends where the current snapshot
+    /// does, so that snapshot must never be newer than the one that is sent.
     pub(crate) fn keep(&self, applied: Option<&Applied>) -> io::Result<()> {
         let meta = match applied {
             Some(applied) => {
@@ -104,7 +106,8 @@ impl Handle {
         Ok(())
     }
 
-    /// Runs `job` on the machine's thread. The first error is kept: after it nothing more is applied.
+    /// Runs `job` on the state machine's thread. The first error is permanent, and no later job
+    /// runs.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut dyn StateMachine) -> Result<T, MachineError> + Send + 'static,
@@ -131,17 +134,17 @@ impl Handle {
         outcome
     }
 
-    /// Lets nothing be applied any more.
+    /// Marks the state machine as failed, so that nothing more is applied.
     pub(crate) fn fail(&self, reason: &str) {
         let _ = self.failure.set(reason.to_owned());
     }
 
-    /// Why nothing is applied any more.
+    /// Returns the failure that stopped the state machine, if any.
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.get().cloned()
     }
 
-    /// Why its database is damaged, if that is why nothing is applied any more.
+    /// Returns the failure if its cause was a corrupt database.
     pub(crate) fn damage(&self) -> Option<String> {
         self.failure().filter(|_| self.damaged.load(Ordering::SeqCst))
     }
@@ -164,8 +167,8 @@ impl Handle {
         done.await.map_err(io::Error::other)
     }
 
-    /// Builds a complete copy in a folder of this name, in which nothing else may be, and says what is in
-    /// it. The machine goes on meanwhile.
+    /// Builds a snapshot in the scratch subdirectory `name`, which must not be used for anything
+    /// else, and returns it with its position. The state machine keeps running during the build.
     pub(crate) async fn copy(&self, name: &str) -> io::Result<(Copy, Applied)> {
         let Scratch { folder, env, building } = &*self.scratch;
         let building = building.clone().lock_owned().await;
@@ -174,7 +177,7 @@ impl Handle {
         let build = move |machine: &mut dyn StateMachine| {
             disk.create_dir_all(&folder)?;
             snapshot::empty(disk.as_ref(), &folder)?;
-            // what fails here is the copy, not the machine
+            // An error here fails only the snapshot, not the state machine.
             Ok(machine.snapshot(&folder).and_then(|work| Ok((work, machine.applied()?))))
         };
         let begun = self.run(build).await.map_err(io::Error::other)?;
@@ -189,23 +192,24 @@ impl Handle {
     }
 }
 
-/// A snapshot as openraft carries it. A checkpoint of our own state is one already: the folder with
-/// the copy is only built when somebody needs it.
+/// A snapshot as openraft passes it around. A local checkpoint already counts as a snapshot; its
+/// files are built only when a member needs them.
 pub(crate) enum SnapshotData {
-    /// The state of a machine in this process.
+    /// The state of a state machine in this process.
     Live(Handle),
-    /// A copy that came from elsewhere.
+    /// A snapshot received from another node.
     Copy(Copy),
 }
 
-/// How far a state machine has come, for those who wait for it.
+/// The progress of a state machine, for tasks that wait for an entry to be applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Position {
-    /// Index of the entry that will be applied next.
+    /// The index of the next entry to apply.
     pub next: u64,
-    /// Term of the last applied entry.
+    /// The term of the last applied entry.
     pub term: u64,
-    /// Who led when it was proposed: two nodes may lead one after the other in the same term.
+    /// The leader that proposed the last applied entry. Two nodes may lead in succession within one
+    /// term.
     pub leader: u64,
 }
 
@@ -226,21 +230,23 @@ struct State {
     checkpoint: Option<SnapshotMeta>,
 }
 
-/// One group's state machine for openraft.
+/// The openraft adapter for one group's state machine.
 #[derive(Clone)]
 pub(crate) struct RaftMachine {
     handle: Handle,
     position: Arc<Mutex<State>>,
     reached: Arc<watch::Sender<Position>>,
-    /// Held while something changes; `true` once another consensus layer uses the machine.
+    /// Held during every change. The value is `true` once another Raft instance has taken over the
+    /// state machine.
     replaced: Arc<tokio::sync::Mutex<bool>>,
 }
 
 impl RaftMachine {
-    /// Asks the machine how far it is.
+    /// Creates the adapter at the state machine's applied position.
     pub(crate) async fn open(handle: Handle) -> Result<Self, OpenError> {
         let found = handle.run(|machine| {
-            // whoever is far behind may be told at once that there is a copy up to here
+            // Checkpoint now, because a lagging member may immediately be offered a snapshot up to
+            // this position.
             let applied = machine.applied()?;
             if applied.is_some() {
                 machine.checkpoint()?;
@@ -259,11 +265,12 @@ impl RaftMachine {
         Ok(Self { handle, position, reached, replaced: Arc::default() })
     }
 
-    /// The same machine for another consensus layer. What the one before had begun is done when this
-    /// returns, and it can do nothing more.
+    /// Returns an adapter of the same state machine for a new Raft instance. On return, the
+    /// previous instance's operations have finished and it cannot start more.
     pub(crate) async fn renewed(&self) -> Result<Self, OpenError> {
         *self.replaced.lock().await = true;
-        // it may have gone away while something was under way: the machine itself knows
+        // The previous instance may have been dropped during an operation, so the position is read
+        // from the state machine.
         let applied = self.handle.run(|machine| machine.applied()).await?;
         let (applied, membership) = codec::position(applied.as_ref())
             .map_err(|error| MachineError::Corrupt(error.to_string()))?;
@@ -275,7 +282,7 @@ impl RaftMachine {
         Ok(Self { replaced: Arc::default(), ..self.clone() })
     }
 
-    /// For as long as something changes.
+    /// Acquires the lock for a change. Fails if this instance has been replaced.
     async fn changing(&self) -> io::Result<tokio::sync::MutexGuard<'_, bool>> {
         let replaced = self.replaced.lock().await;
         match *replaced {
@@ -284,17 +291,17 @@ impl RaftMachine {
         }
     }
 
-    /// Who votes as far as the machine knows.
+    /// Returns the voters in the last applied membership.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
         self.position.lock().membership.voter_ids().collect()
     }
 
-    /// How far the machine is, from now on.
+    /// Subscribes to the state machine's progress.
     pub(crate) fn reached(&self) -> watch::Receiver<Position> {
         self.reached.subscribe()
     }
 
-    /// Index of the last entry whose effect is there.
+    /// Returns the index of the last applied entry.
     pub(crate) fn applied_index(&self) -> Option<u64> {
         self.position.lock().applied.map(|log_id| log_id.index)
     }

@@ -1,5 +1,5 @@
-//! tokio as openraft's runtime, with randomness that a simulation can seed: openraft asks its runtime, not us, for the random
-//! part of election timeouts.
+//! The tokio runtime for openraft, with randomness that a simulation can seed. openraft takes the
+//! jitter of election timeouts from its runtime rather than from the injected environment.
 
 use std::{future::Future, time::Duration};
 
@@ -7,7 +7,6 @@ use openraft::{AsyncRuntime, OptionalSend, impls::TokioRuntime};
 
 use crate::env::lent::Source;
 
-/// tokio, as openraft wants it.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 

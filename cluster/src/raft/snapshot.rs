@@ -1,5 +1,5 @@
-//! Copies of state machines on their way between nodes: in parts, with a hash of each file, throttled,
-//! and resumed where the same copy is still there.
+//! Snapshot transfer between nodes. Transfers are chunked, rate-limited and verified with a hash of
+//! each file. They resume if the same snapshot is still available.
 
 use std::{
     collections::BTreeMap,
@@ -30,30 +30,30 @@ mod wire;
 pub(crate) use fetch::Source;
 pub(crate) use wire::Question;
 
-/// Bytes of one part.
+/// The size of one chunk in bytes.
 const PART: usize = if cfg!(test) { 64 << 10 } else { 2 << 20 };
-/// For how long a copy is kept that nobody asks for or sends on.
+/// How long a snapshot is kept after its last use.
 const KEEP: Duration = Duration::from_secs(600);
-/// Files of one copy at most.
+/// The maximum number of files in a snapshot.
 const MAX_FILES: usize = 256;
-/// Free bytes that must be left on the disk besides an incoming copy.
+/// The free bytes that must remain on the disk in addition to an incoming snapshot.
 const MIN_FREE: u64 = 256 << 20;
 
-/// A copy of the state on its way.
+/// The progress of a snapshot transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct SnapshotProgress {
     /// The other node.
     pub peer: NodeId,
-    /// Whether this node sends it; otherwise it receives it.
+    /// Whether this node is the sender rather than the receiver.
     pub sending: bool,
-    /// Bytes that are there.
+    /// The bytes transferred so far.
     pub done: u64,
-    /// Bytes of the whole copy.
+    /// The size of the snapshot in bytes.
     pub total: u64,
 }
 
-/// What all groups of a node share for their copies.
+/// The I/O thread and the rate limiter that the snapshot transfers of all groups share.
 #[derive(Clone)]
 pub(crate) struct Bulk {
     env: Environment,
@@ -68,7 +68,7 @@ impl Bulk {
         Ok(Self { env: env.clone(), files, rate: CopyRate::new(env.clock.clone()) })
     }
 
-    /// Runs what may block.
+    /// Runs a blocking operation on the I/O thread.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn Disk) -> io::Result<T> + Send + 'static,
@@ -79,7 +79,8 @@ impl Bulk {
         self.files.run(work).await.map_err(io::Error::other)
     }
 
-    /// SHA-256 of the first `size` bytes of a file; other work goes on in between.
+    /// Computes the SHA-256 of the first `size` bytes of a file. It reads in chunks, so that other
+    /// work can interleave.
     async fn hash(&self, file: Arc<dyn File>, size: u64) -> io::Result<[u8; 32]> {
         let mut context = digest::Context::new(&digest::SHA256);
         let mut at = 0;
@@ -103,7 +104,7 @@ fn read_exactly(file: &dyn File, at: u64, len: usize) -> io::Result<Vec<u8>> {
     }
 }
 
-/// Removes all files in a folder.
+/// Removes all files in a directory.
 pub(crate) fn empty(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
     for file in disk.list(folder)? {
         disk.remove(&file)?;
@@ -111,7 +112,7 @@ pub(crate) fn empty(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A complete copy in a folder. Its files are removed when it is dropped.
+/// A directory with a complete snapshot. Its files are removed on drop.
 pub(crate) struct Copy {
     pub folder: PathBuf,
     pub disk: Arc<dyn Disk>,
@@ -123,7 +124,7 @@ impl Drop for Copy {
     }
 }
 
-/// A file of a copy.
+/// The name, size and hash of a file in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct FileInfo {
     name: String,
@@ -132,7 +133,8 @@ pub(crate) struct FileInfo {
 }
 
 impl FileInfo {
-    /// A name from another node must not lead out of the folder, nor hide.
+    /// Checks a name received from another node, which must neither escape the directory nor be
+    /// hidden.
     fn is_sound(&self) -> bool {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         !self.name.is_empty()
@@ -142,7 +144,7 @@ impl FileInfo {
     }
 }
 
-/// A copy that is sent, kept so that a broken transfer goes on where it was.
+/// A snapshot for sending, which is cached so that an interrupted transfer can resume.
 struct Outgoing {
     id: u128,
     applied: Applied,
@@ -151,8 +153,8 @@ struct Outgoing {
     used: Mutex<Duration>,
 }
 
-/// Folders for outgoing copies: one that is sent to slow peers must not keep a newer one from being
-/// made.
+/// The number of directories for outgoing snapshots. A snapshot that is being sent to slow peers
+/// must not block the building of a newer one.
 const SLOTS: usize = 2;
 
 #[derive(Default)]
@@ -161,7 +163,7 @@ struct Slots {
     in_use: [Weak<Outgoing>; SLOTS],
 }
 
-/// The copies of one group that are under way. Cheap to clone.
+/// The snapshot transfers of one group. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Copies {
     inner: Arc<CopiesInner>,
@@ -176,7 +178,7 @@ struct CopiesInner {
     outgoing: tokio::sync::Mutex<Slots>,
     incoming: tokio::sync::Mutex<Option<receive::Incoming>>,
     progress: Mutex<BTreeMap<(NodeId, bool), (u64, u64)>>,
-    /// The state here is damaged, and a copy would be, too.
+    /// Whether sending is disabled because the local state is corrupt.
     unsound: AtomicBool,
 }
 
@@ -204,12 +206,12 @@ impl Copies {
         Self { inner: Arc::new(inner) }
     }
 
-    /// From now on nobody gets a copy of the state here.
+    /// Stops sending snapshots of the local state.
     pub(crate) fn give_none(&self) {
         self.inner.unsound.store(true, Ordering::SeqCst);
     }
 
-    /// How far they are.
+    /// Returns the progress of all running transfers.
     pub(crate) fn progress(&self) -> Vec<SnapshotProgress> {
         let progress = self.inner.progress.lock();
         let one = |(&(peer, sending), &(done, total)): (&(NodeId, bool), &(u64, u64))| {
@@ -226,7 +228,7 @@ impl Copies {
         self.inner.progress.lock().remove(&(peer, sending));
     }
 
-    /// Lets go of what nobody has used for a while.
+    /// Deletes the snapshots that have been unused for [`IDLE_EXPIRY`].
     pub(crate) async fn expire(&self) {
         let inner = &self.inner;
         let now = inner.bulk.env.clock.monotonic();

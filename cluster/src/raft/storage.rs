@@ -1,4 +1,4 @@
-//! The shared log as openraft's log of one group.
+//! Presents one group's part of the shared log as an openraft log.
 
 use std::{
     fmt::Debug,
@@ -22,7 +22,7 @@ use crate::{
     sim::plant::{self, Plant},
 };
 
-/// Bytes of entries that are read or sent at once, a single larger entry aside.
+/// The maximum size of the entries that are read or sent at once, unless a single entry is larger.
 const READ_BYTES: usize = 4 << 20;
 
 fn io_error(error: LogError) -> io::Error {
@@ -34,12 +34,12 @@ fn io_error(error: LogError) -> io::Error {
 
 type Read = Box<dyn FnOnce() + Send>;
 
-/// Runs reads of the log's files outside the runtime. Cheap to clone.
+/// Runs blocking file operations outside the async runtime. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct FileReader(mpsc::UnboundedSender<Read>);
 
 impl FileReader {
-    /// Starts a thread of this name.
+    /// Starts a thread with this name.
     pub(crate) fn start(env: &Environment, name: &str) -> Result<Self, OpenError> {
         let (jobs, mut queue) = mpsc::unbounded_channel::<Read>();
         let serve = async move {
@@ -73,7 +73,7 @@ pub(crate) struct RaftLog {
 }
 
 impl RaftLog {
-    /// Entries from `from` on, before `to`, bounded in bytes.
+    /// Reads the entries in `from..to`, up to [`MAX_READ_BYTES`].
     async fn entries(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
         let cached = self.engine.read_cached(self.group, from, to, READ_BYTES);
         let found = match cached {
@@ -102,7 +102,7 @@ impl RaftLog {
         (from.max(state.first), to.min(state.next))
     }
 
-    /// Id of the entry with this index, if that is known still.
+    /// Returns the id of the entry at `index`, if it is still known.
     pub(crate) async fn id_of(&self, index: u64) -> io::Result<Option<LogId>> {
         let state = self.engine.state(self.group);
         if index + 1 == state.first {
@@ -114,16 +114,16 @@ impl RaftLog {
         Ok(self.entries(index, index + 1).await?.first().map(RaftEntry::log_id))
     }
 
-    /// Removes all entries from index `next` on, durably.
+    /// Durably removes all entries from index `next` on.
     pub(crate) async fn cut(&self, next: u64) -> io::Result<()> {
         self.durable(|done| self.engine.truncate(self.group, next, done)).await
     }
 
-    /// Returns when all before is on disk.
+    /// Waits until all earlier operations are on disk.
     pub(crate) async fn flushed(&self) -> io::Result<()> {
         match self.engine.state(self.group).vote {
             Some(vote) => self.durable(|done| self.engine.save_vote(self.group, vote, done)).await,
-            // nothing was ever promised
+            // Without a vote, nothing has been acknowledged.
             None => Ok(()),
         }
     }
@@ -230,7 +230,8 @@ impl RaftLogStorage<Types> for RaftLog {
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         let Some(bytes) = self.engine.state(self.group).committed else { return Ok(None) };
         let committed = codec::decode_log_id(&bytes)?;
-        // a majority elsewhere may have committed what was not on disk here when the power went
+        // A quorum of other members may have committed entries that were not on this disk when the
+        // power failed.
         let last = self.get_log_state().await?.last_log_id;
         Ok(match last {
             Some(last) if last.index < committed.index => Some(last),

@@ -1,5 +1,5 @@
-//! openraft's conformance suite for log and state machine, against ours on real files; and the way of
-//! a snapshot from one node into another.
+//! Runs openraft's conformance suite against the log and state machine on real files, and tests
+//! installing a snapshot on another node.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ async fn a_snapshot_carries_the_whole_state_to_another_node() {
     group.checkpoint().await.unwrap();
     let meta = group.inner.raft().get_snapshot().await.unwrap().unwrap().meta;
 
-    // the other node waits to be joined, and knows nothing
+    // The other node is empty and waits to be added to a group.
     let other = common::open(to.path()).await;
     let ledger = common::ledger_path(to.path(), 4);
     let spec = GroupSpec { id: GroupId(4), name: "group-4".into(), bootstrap: false };

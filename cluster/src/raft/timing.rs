@@ -1,16 +1,16 @@
-//! How long groups wait before they take a leader for dead.
+//! Heartbeat intervals, election timeouts and leases.
 
 use std::time::Duration;
 
 /// The timings of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timing {
-    /// Applies to groups whose slowest member answers within this time.
+    /// The class applies to groups whose slowest member responds within this time.
     pub round_trip: Duration,
-    /// How often a leader says that it lives.
+    /// The interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// A follower that hears nothing stands for election after the longer time (the lease) and a
-    /// random time between both.
+    /// The minimum and maximum election timeout. A follower that hears nothing starts an election
+    /// after the maximum (the lease) plus a random time between the two.
     pub election: (Duration, Duration),
 }
 
@@ -18,8 +18,9 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// All classes, from near to far. A heartbeat is given up when the next is due, so it is due later than
-/// the round trip; a vote takes two round trips, and an election waits several times that.
+/// All classes, in order of increasing latency. A heartbeat times out when the next one is due, so
+/// the interval exceeds the round-trip time. A vote takes two round trips, and the election timeout
+/// is several times that.
 pub(crate) const CLASSES: [Timing; 5] = [
     Timing { round_trip: ms(10), heartbeat: ms(60), election: (ms(220), ms(380)) },
     Timing { round_trip: ms(40), heartbeat: ms(90), election: (ms(400), ms(650)) },
@@ -28,23 +29,23 @@ pub(crate) const CLASSES: [Timing; 5] = [
     Timing { round_trip: Duration::MAX, heartbeat: ms(1200), election: (ms(5000), ms(8000)) },
 ];
 
-/// For how long after the sending of a heartbeat that a majority answered its sender certainly leads:
-/// shorter than the shortest lease of any class, because members need not agree on the class. The rest
-/// is for clocks that run apart.
+/// How long a leader is certain to remain leader after sending a heartbeat that a quorum
+/// acknowledged. It is shorter than the lease of every class, because members may use different
+/// classes. The remaining margin covers clock drift.
 pub(crate) const READ_LEASE: Duration = ms(340);
 
-/// A lower class is only taken when the round trip is this part of its limit, so that a measurement at
-/// the limit does not change it all the time.
+/// A faster class is chosen only if the round-trip time is below its limit by this factor, so that
+/// measurements near the limit do not cause flapping.
 const WELL_BELOW: u32 = 2;
 
 impl Timing {
-    /// The class for a round trip.
+    /// Returns the class for a round-trip time.
     pub(crate) fn of(round_trip: Duration) -> Self {
         let [.., far] = CLASSES;
         CLASSES.into_iter().find(|class| round_trip <= class.round_trip).unwrap_or(far)
     }
 
-    /// The class to go on with when the round trip is measured anew.
+    /// Returns the class to use after a new measurement of the round-trip time.
     pub(crate) fn next(self, round_trip: Duration) -> Self {
         let measured = Self::of(round_trip);
         let lower = measured.round_trip < self.round_trip;
@@ -54,12 +55,12 @@ impl Timing {
         measured
     }
 
-    /// For how long after a heartbeat its receiver votes for nobody else.
+    /// Returns how long after a heartbeat its receiver refuses to vote for another node.
     pub(crate) fn lease(&self) -> Duration {
         self.election.1
     }
 
-    /// Within which time somebody leads again in all but rare cases.
+    /// Returns the time within which a new leader is elected in all but rare cases.
     pub(crate) fn failover(&self) -> Duration {
         self.election.1 * 3
     }

@@ -1,8 +1,8 @@
-//! Questions of the consensus layer and their answers as bytes.
+//! The wire format of Raft requests and responses.
 //!
-//! A question is: version (1), kind (1), group (8), then its fields. Numbers are little-endian. Entries
-//! are not serialized once more: the payload of each is copied once when it is sent and not at all when
-//! it is received.
+//! A request consists of the version (1 byte), kind (1) and group (8), followed by its fields.
+//! Numbers are little-endian. Entries are not serialised again: each payload is copied once when it
+//! is sent, and not at all when it is received.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::{
@@ -17,21 +17,21 @@ use openraft::{
 use super::{Entry, LogId, Types, Vote, codec};
 use crate::{GroupId, network::MAX_MESSAGE};
 
-/// Version of questions and answers.
+/// The version of the request and response format.
 const VERSION: u8 = 1;
-/// Entries of one question at most.
+/// The maximum number of entries in one request.
 const MAX_ENTRIES: u32 = 1 << 16;
 
-/// What one member asks another.
+/// A Raft request between members.
 #[derive(Debug)]
 pub(crate) enum Question {
-    /// Entries or a heartbeat.
+    /// Log entries or a heartbeat.
     Append(AppendEntriesRequest<Types>),
-    /// A vote.
+    /// Requests a vote.
     Vote(VoteRequest<Types>),
-    /// Whether a vote would be granted.
+    /// Asks whether a vote would be granted.
     PreVote(VoteRequest<Types>),
-    /// To take the leadership over.
+    /// Asks the receiver to take over leadership.
     Transfer(TransferLeaderRequest<Types>),
 }
 
@@ -40,7 +40,7 @@ const VOTE: u8 = 2;
 const PRE_VOTE: u8 = 3;
 const TRANSFER: u8 = 4;
 
-/// What is wrong with some bytes.
+/// Describes why a message is malformed.
 type Unreadable = &'static str;
 
 const SHORT: Unreadable = "a question or answer between members is cut short";
@@ -94,7 +94,7 @@ fn log_id(bytes: &mut Bytes) -> Result<Option<LogId>, Unreadable> {
 }
 
 impl Question {
-    /// As bytes, for the members of `group`.
+    /// Encodes the request for a member of `group`.
     pub(crate) fn encode(&self, group: GroupId) -> Result<Bytes, String> {
         let mut out = BytesMut::with_capacity(128);
         out.put_u8(VERSION);
@@ -124,7 +124,7 @@ impl Question {
         Ok(out.freeze())
     }
 
-    /// The opposite of [`Self::encode`].
+    /// Decodes the output of [`Self::encode`].
     pub(crate) fn decode(mut bytes: Bytes) -> Result<(GroupId, Self), Unreadable> {
         let bytes = &mut bytes;
         if bytes.try_get_u8().map_err(|_| SHORT)? != VERSION {
@@ -155,7 +155,7 @@ fn vote_request(bytes: &mut Bytes) -> Result<VoteRequest<Types>, Unreadable> {
     Ok(request)
 }
 
-/// Bytes of an entry on the wire before its content: length and index.
+/// The size of the length and index that precede an entry on the wire.
 const ENTRY: usize = 12;
 
 fn put_append(out: &mut BytesMut, request: &AppendEntriesRequest<Types>) -> Result<(), String> {
@@ -212,7 +212,7 @@ const PARTIAL: u8 = 1;
 const CONFLICT: u8 = 2;
 const HIGHER_VOTE: u8 = 3;
 
-/// Answer to [`Question::Append`].
+/// Encodes the response to [`RaftRequest::Append`].
 pub(crate) fn encode_appended(answer: &AppendEntriesResponse<Types>) -> Bytes {
     let mut out = BytesMut::with_capacity(32);
     match answer {
@@ -230,7 +230,6 @@ pub(crate) fn encode_appended(answer: &AppendEntriesResponse<Types>) -> Bytes {
     out.freeze()
 }
 
-/// The opposite of [`encode_appended`].
 pub(crate) fn decode_appended(
     mut bytes: Bytes,
 ) -> Result<AppendEntriesResponse<Types>, Unreadable> {
@@ -245,7 +244,7 @@ pub(crate) fn decode_appended(
     }
 }
 
-/// Answer to [`Question::Vote`] and [`Question::PreVote`].
+/// Encodes the response to [`RaftRequest::Vote`] or [`RaftRequest::PreVote`].
 pub(crate) fn encode_voted(answer: &VoteResponse<Types>) -> Bytes {
     let mut out = BytesMut::with_capacity(64);
     put_vote(&mut out, &answer.vote);
@@ -254,7 +253,6 @@ pub(crate) fn encode_voted(answer: &VoteResponse<Types>) -> Bytes {
     out.freeze()
 }
 
-/// The opposite of [`encode_voted`].
 pub(crate) fn decode_voted(mut bytes: Bytes) -> Result<VoteResponse<Types>, Unreadable> {
     let bytes = &mut bytes;
     let (vote, granted) = (vote(bytes)?, flag(bytes)?);

@@ -1,4 +1,4 @@
-//! A disk in memory that knows what is synced.
+//! An in-memory disk that tracks which data has been synced.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,19 +13,19 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::env::{Disk, File, Open};
 
-/// What is written at once or not at all.
+/// The unit of atomic writes.
 const SECTOR: usize = 512;
 
-/// How a crash goes.
+/// The kind of a simulated crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Crash {
-    /// The process ends; the kernel keeps what was written.
+    /// The process exits, and the kernel keeps all written data.
     Process,
-    /// The power goes: of what was not synced, some sectors of some writes remain.
+    /// The power fails. Of the unsynced data, only some sectors of some writes survive.
     Power,
 }
 
-/// What a disk claims and does not do.
+/// The sync operation that a faulty disk only pretends to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lie {
     /// `sync_data` reports success and does nothing.
@@ -34,7 +34,7 @@ pub enum Lie {
     Folders,
 }
 
-/// Something that was done and is not synced.
+/// A change to a file that has not been synced.
 #[derive(Clone)]
 enum Change {
     Write(u64, Vec<u8>),
@@ -73,7 +73,7 @@ struct State {
     capacity: u64,
 }
 
-/// A disk in memory. Cheap to clone; all clones are the same disk.
+/// An in-memory disk. Cheap to clone; all clones share the same disk.
 #[derive(Clone)]
 pub struct SimDisk(Arc<Mutex<State>>);
 
@@ -87,7 +87,7 @@ fn off() -> io::Error {
 }
 
 impl SimDisk {
-    /// An empty disk. The seed decides what a crash leaves.
+    /// Creates an empty disk. The seed determines what survives a crash.
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(State {
             random: ChaCha12Rng::seed_from_u64(seed),
@@ -107,49 +107,51 @@ impl SimDisk {
         })))
     }
 
-    /// Changing operations so far (writes, lengths, syncs, creations, renames, removals).
+    /// Returns the number of mutating operations so far: writes, resizes, syncs, creations, renames
+    /// and removals.
     pub fn operations(&self) -> u64 {
         self.0.lock().operations
     }
 
-    /// `sync_data` calls so far.
+    /// Returns the number of `sync_data` calls so far.
     pub fn syncs(&self) -> u64 {
         self.0.lock().syncs
     }
 
-    /// The power goes at operation number `operation` (from 1), in the middle of it.
+    /// Schedules a power failure during operation number `operation`, counted from 1.
     pub fn crash_at(&self, operation: u64) {
         self.0.lock().crash_at = Some(operation);
     }
 
-    /// Operation number `operation` (from 1) fails with `kind`, once.
+    /// Makes operation number `operation`, counted from 1, fail once with `kind`.
     pub fn fail_at(&self, operation: u64, kind: ErrorKind) {
         self.0.lock().faults.insert(operation, kind);
     }
 
-    /// What [`SimDisk::crash_at`] and [`SimDisk::fail_at`] said does not happen any more.
+    /// Cancels the faults scheduled by [`SimDisk::crash_at`] and [`SimDisk::fail_at`].
     pub fn disarm(&self) {
         let mut state = self.0.lock();
         state.crash_at = None;
         state.faults.clear();
     }
 
-    /// Whether the power went.
+    /// Returns whether the power has failed.
     pub fn is_off(&self) -> bool {
         self.0.lock().off
     }
 
-    /// From now on the disk lies: what tests must find out.
+    /// Makes the disk skip a kind of sync from now on, which tests must detect.
     pub fn lie(&self, about: Lie) {
         self.0.lock().lie = Some(about);
     }
 
-    /// Bytes that all files together may have.
+    /// Sets the maximum total size of all files.
     pub fn set_capacity(&self, bytes: u64) {
         self.0.lock().capacity = bytes;
     }
 
-    /// Changes a byte in place, synced: a bit that flipped on the platter.
+    /// Flips bits of one byte in both the live and the synced content, to simulate media
+    /// corruption.
     pub fn flip(&self, path: &Path, offset: u64, bits: u8) {
         let mut state = self.0.lock();
         let Some(&inode) = state.names.get(path) else { return };
@@ -161,12 +163,12 @@ impl SimDisk {
         }
     }
 
-    /// The disk after a crash, with the power on again. The old one stays off.
+    /// Returns the disk as it is after a crash, with the power restored. The original stays off.
     pub fn crash(&self, how: Crash) -> Self {
         let mut old = self.0.lock();
         old.off = true;
         let mut state = old.clone();
-        // a later crash of the same disk is another one
+        // A later crash of the same disk must have a different outcome.
         old.random = ChaCha12Rng::from_rng(&mut state.random);
         drop(old);
         if how == Crash::Power {
@@ -186,7 +188,7 @@ impl SimDisk {
 }
 
 impl State {
-    /// Counts a changing operation; an error if it does not happen.
+    /// Counts a mutating operation, and returns an error if it must not take place.
     fn begin(&mut self) -> io::Result<()> {
         if self.off {
             return Err(off());
@@ -201,7 +203,7 @@ impl State {
         }
     }
 
-    /// Whether the operation that just happened can be answered.
+    /// Fails if the power is off, even if the operation has just taken effect.
     fn end(&self) -> io::Result<()> {
         if self.off { Err(off()) } else { Ok(()) }
     }
@@ -222,7 +224,7 @@ impl State {
         self.namings.push(naming);
     }
 
-    /// Keeps a random part of what is not synced.
+    /// Keeps a random subset of the unsynced changes and discards the rest.
     fn lose(&mut self) {
         let kept = self.random.random_range(0..=self.namings.len());
         for naming in self.namings.iter().take(kept) {
@@ -258,7 +260,7 @@ fn apply_naming(names: &mut BTreeMap<PathBuf, usize>, naming: &Naming) {
     }
 }
 
-/// Writes all, nothing, or some sectors of `data`.
+/// Writes all, none or some sectors of `data`.
 fn keep_some(content: &mut Vec<u8>, offset: usize, data: &[u8], random: &mut ChaCha12Rng) {
     let style = random.random_range(0..4);
     let cut = random.random_range(0..=data.len());
@@ -271,7 +273,7 @@ fn keep_some(content: &mut Vec<u8>, offset: usize, data: &[u8], random: &mut Cha
             2 => at < cut,
             _ => random.random_bool(0.5),
         };
-        // a prefix may end inside a sector: some devices tear there
+        // A prefix may end inside a sector, because some devices tear writes there.
         let end_kept = if style == 2 { end.min(cut) } else { end };
         if keep && let Some(part) = data.get(at..end_kept) {
             put(content, offset + at, part);
@@ -359,7 +361,8 @@ impl File for SimFile {
         let Some(inode) = state.inodes.get_mut(self.inode) else { return Err(missing()) };
         if let Err(error) = begun {
             if !state.off {
-                // as Linux does: the pages count as clean, a second sync reports success
+                // As on Linux, dirty pages are marked clean after a failed sync, so a second sync
+                // reports success.
                 inode.changes.clear();
             }
             return Err(error);

@@ -1,10 +1,10 @@
-//! What clients saw, and whether a system that does one thing after the other could have shown it.
+//! Checks that the operations observed by clients are linearizable.
 //!
-//! A [`History`] records operations on registers by key with the time of their call and return: real
-//! time, or numbers from a [`Sequence`](super::Sequence). [`History::check`] looks for an order of all
-//! operations on a key that fits these times and explains every answer (linearizability, searched as
-//! Wing and Gong described it, with Lowe's memory of positions that were tried). [`Deliveries`] judges
-//! whether things that were handed in arrived once.
+//! A [`History`] records operations on keyed registers with their call and return times, which are
+//! real times or numbers from a [`Sequence`](super::Sequence). [`History::check`] searches for an
+//! order of the operations on each key that respects these times and explains every result. It uses
+//! the algorithm of Wing and Gong, with Lowe's memoisation of visited states. [`DeliveryTracker`]
+//! checks that submitted items arrived exactly once.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -14,53 +14,49 @@ use std::{
 #[cfg(test)]
 mod tests;
 
-/// Positions that are tried for one key before the search is given up.
+/// The maximum number of search states per key.
 const TRIES: usize = 2_000_000;
 
-/// What a client did to a register, and saw.
+/// A client's operation on a register, with its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action<V> {
-    /// Set it.
+    /// Sets the register.
     Write(V),
-    /// Read it; `None` if it was never set.
+    /// Reads the register. The value is `None` if it was never set.
     Read(Option<V>),
 }
 
 /// An operation on one register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<V> {
-    /// Who did it.
     pub client: u64,
-    /// When it was called.
+    /// The call time.
     pub called: u64,
-    /// When it returned. `None` if it never did: then it may take effect at any later time, or not.
+    /// The return time, or `None` if the operation never returned. Such an operation may take
+    /// effect at any later time, or never.
     pub returned: Option<u64>,
-    /// What it was.
     pub action: Action<V>,
 }
 
-/// Why a history is not linearizable, or not known to be.
+/// The reason why a history is not, or is not known to be, linearizable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Anomaly {
-    /// No order explains it. The text shows the operations that fit nowhere after the longest order.
+    /// No valid order exists. The message lists the operations that cannot follow the longest valid
+    /// order.
     #[error("register {key}: {explained} operations can be explained, and then none of: {rest}")]
     Impossible {
-        /// Which register.
         key: String,
-        /// How many operations the longest order has.
+        /// The length of the longest valid order.
         explained: usize,
-        /// Those that would have to come next.
+        /// The operations that would have to come next.
         rest: String,
     },
-    /// The search took too long.
+    /// The search exceeded its limit.
     #[error("register {key}: undecided after {TRIES} tries")]
-    Undecided {
-        /// Which register.
-        key: String,
-    },
+    Undecided { key: String },
 }
 
-/// Operations by key.
+/// The recorded operations, by key.
 #[derive(Clone, Debug)]
 pub struct History<K, V> {
     operations: BTreeMap<K, Vec<Operation<V>>>,
@@ -73,22 +69,22 @@ impl<K, V> Default for History<K, V> {
 }
 
 impl<K: Ord + Debug, V: Clone + Eq + Debug> History<K, V> {
-    /// Adds an operation that is over. A read that never returned says nothing: leave it out.
+    /// Records a finished operation. A read that never returned carries no information and should
+    /// be omitted.
     pub fn record(&mut self, key: K, operation: Operation<V>) {
         self.operations.entry(key).or_default().push(operation);
     }
 
-    /// How many operations there are.
+    /// Returns the number of operations.
     pub fn len(&self) -> usize {
         self.operations.values().map(Vec::len).sum()
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty()
     }
 
-    /// Whether the history of each register, which nobody had set before, is linearizable.
+    /// Checks that the history of each register is linearizable. Registers start unset.
     pub fn check(&self) -> Result<(), Anomaly> {
         for (key, operations) in &self.operations {
             Search::new(operations).run().map_err(|found| found.of(format!("{key:?}")))?;
@@ -111,7 +107,7 @@ impl Found {
     }
 }
 
-/// What was put in order so far: a bit for each operation, and the write that is seen now.
+/// A partial order: one bit per linearized operation, and the write that is currently visible.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Position {
     done: Vec<u64>,
@@ -134,7 +130,7 @@ impl Position {
     }
 }
 
-/// The operations on one register, by the time of their call.
+/// The operations on one register, sorted by call time.
 struct Search<'a, V>(Vec<&'a Operation<V>>);
 
 impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
@@ -144,7 +140,7 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
                 .iter()
                 .any(|other| matches!(&other.action, Action::Read(Some(v)) if v == value))
         };
-        // what never returned and nobody saw need not have happened
+        // A write that never returned and was never read need not have happened.
         let counts = |operation: &&Operation<V>| match (&operation.action, operation.returned) {
             (_, Some(_)) => true,
             (Action::Write(value), None) => seen(value),
@@ -162,7 +158,8 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
         }
     }
 
-    /// Which operations can come next: those that were called before any other one had returned.
+    /// Returns the operations that can come next: those called before any other pending operation
+    /// returned.
     fn next(&self, position: &Position) -> Vec<usize> {
         let (mut end, mut next) = (u64::MAX, Vec::new());
         for (at, operation) in self.0.iter().enumerate() {
@@ -177,7 +174,8 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
         next.into_iter().filter(|(_, called)| *called <= end).map(|(at, _)| at).collect()
     }
 
-    /// Puts in order all reads that fit at once: that never stands in the way of anything later.
+    /// Linearizes all reads that match the current value, which never rules out a later order.
+    /// Returns the remaining candidates.
     fn read(&self, position: &mut Position) -> Vec<usize> {
         loop {
             let next = self.next(position);
@@ -236,7 +234,7 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
     }
 }
 
-/// Things that were handed in, with an id each, and must be found once.
+/// Tracks submitted items by id, to check that each is delivered exactly once.
 #[derive(Clone, Debug)]
 pub struct Deliveries<I> {
     offered: BTreeSet<I>,
@@ -249,41 +247,41 @@ impl<I> Default for Deliveries<I> {
     }
 }
 
-/// What is wrong with what was found.
+/// The differences between the submitted and the delivered items.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wrong<I> {
-    /// Acknowledged, and not there.
+    /// The items that were acknowledged but are missing.
     pub lost: Vec<I>,
-    /// There more than once.
+    /// The items that are present more than once.
     pub doubled: Vec<I>,
-    /// There, and never handed in.
+    /// The items that are present but were never submitted.
     pub phantoms: Vec<I>,
 }
 
 impl<I> Wrong<I> {
-    /// Whether nothing is wrong.
+    /// Returns whether there are no anomalies.
     pub fn is_nothing(&self) -> bool {
         self.lost.is_empty() && self.doubled.is_empty() && self.phantoms.is_empty()
     }
 }
 
 impl<I: Ord + Clone> Deliveries<I> {
-    /// Something is about to be handed in.
+    /// Records an item that is about to be submitted.
     pub fn offer(&mut self, id: I) {
         self.offered.insert(id);
     }
 
-    /// It was acknowledged.
+    /// Records that an item was acknowledged.
     pub fn acknowledge(&mut self, id: I) {
         self.acknowledged.insert(id);
     }
 
-    /// How many were acknowledged.
+    /// Returns the number of acknowledged items.
     pub fn acknowledged(&self) -> usize {
         self.acknowledged.len()
     }
 
-    /// Compares with what is there.
+    /// Compares the recorded items with those that were found.
     pub fn check(&self, found: impl IntoIterator<Item = I>) -> Wrong<I> {
         let mut counts = BTreeMap::<I, u64>::new();
         for id in found {

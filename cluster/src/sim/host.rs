@@ -1,4 +1,4 @@
-//! One simulated machine: a disk, clocks of its own, and a process that can be killed.
+//! A simulated machine with a disk, its own clocks and a process that can be killed.
 
 use std::{
     future::Future,
@@ -23,14 +23,15 @@ use crate::{
     env::{BoxFuture, Clock, Spawner, lent::exchange_random},
 };
 
-/// What the process and the machine around it share.
+/// The state that a process shares with its machine.
 #[derive(Default)]
 struct Shared {
-    /// Milliseconds of the machine's own monotonic clock.
+    /// The machine's monotonic clock in milliseconds.
     monotonic: AtomicU64,
-    /// Milliseconds that the wall clock is ahead of the monotonic one, [`START`] aside.
+    /// The offset of the wall clock from the monotonic clock in milliseconds, excluding
+    /// [`START_TIME_MS`].
     ahead: AtomicI64,
-    /// Longest time in milliseconds that a worker waits for its disk.
+    /// The maximum time that a worker waits for its disk, in milliseconds.
     slow: AtomicU64,
 }
 
@@ -51,7 +52,7 @@ impl Clock for HostClock {
     }
 }
 
-/// Runs everything as tasks of the host's runtime; workers as slowly as their disk.
+/// Runs everything as tasks of the host's runtime, and delays workers by the disk latency.
 struct HostSpawner {
     shared: Arc<Shared>,
     random: Arc<Mutex<ChaCha12Rng>>,
@@ -77,8 +78,8 @@ impl Spawner for HostSpawner {
     }
 }
 
-/// A worker that waits before each piece of work when its disk is slow: what it does then happens at
-/// once and late, which is all that others can see of a slow disk.
+/// A worker that sleeps before each poll while its disk is slow. The work then happens instantly
+/// but late, which other tasks cannot distinguish from a slow disk.
 struct Worker {
     task: BoxFuture<()>,
     nap: Option<Pin<Box<Sleep>>>,
@@ -103,14 +104,14 @@ impl Future for Worker {
     }
 }
 
-/// A machine. Its process is everything that runs on [`Host::runtime`].
+/// A machine. Its process consists of all tasks on [`Host::runtime`].
 pub(super) struct Host {
     pub disk: SimDisk,
     pub runtime: Option<Runtime>,
     pub stopped: bool,
-    /// Milliseconds of its own time that pass in one of the world's.
+    /// The local milliseconds that pass per millisecond of simulated time.
     pub rate: f64,
-    /// Own time that has passed and was not lived, in milliseconds.
+    /// The local milliseconds that have passed but for which the process has not run yet.
     owed: f64,
     shared: Arc<Shared>,
     random: ChaCha12Rng,
@@ -149,7 +150,7 @@ impl Host {
         })
     }
 
-    /// Lets one millisecond of the world pass, and the process do what it can meanwhile.
+    /// Advances simulated time by one millisecond, and runs the process during it.
     pub(super) fn step(&mut self) {
         self.owed += self.rate;
         if self.stopped && self.runtime.is_some() {
@@ -166,7 +167,7 @@ impl Host {
         self.shared.monotonic.fetch_add(whole as u64, Ordering::Relaxed);
     }
 
-    /// Ends the process. What it had in memory is gone.
+    /// Kills the process, which discards its memory.
     pub(super) fn end(&mut self) {
         exchange_random(&mut self.consensus);
         drop(self.runtime.take());
@@ -182,8 +183,8 @@ impl Host {
     }
 }
 
-/// Longest time that passes as ever: after a longer one the process was stopped, and finds all timers
-/// due at once.
+/// The longest step in which timers fire normally. A longer step means that the process was
+/// suspended, and all its timers are due at once.
 const BREATH: Duration = Duration::from_millis(20);
 
 async fn live(passed: Duration) {
@@ -192,11 +193,11 @@ async fn live(passed: Duration) {
     } else if !passed.is_zero() {
         return tokio::time::sleep(passed).await;
     }
-    // whatever can run without time
+    // Run the tasks that are ready without advancing time.
     for _ in 0..ROUNDS {
         tokio::task::yield_now().await;
     }
 }
 
-/// Turns of the runtime that a process gets when no time passes.
+/// The number of times that the runtime yields to a process when no time passes.
 const ROUNDS: usize = 100;

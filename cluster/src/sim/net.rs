@@ -1,4 +1,4 @@
-//! The network between simulated nodes, with faults per direction of a link.
+//! The network between simulated nodes, with separate faults for each direction of a link.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -22,20 +22,20 @@ use crate::{
 
 type Answer = Result<Bytes, LinkError>;
 
-/// How one direction of a link treats messages.
+/// The behaviour of one direction of a link.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Link {
-    /// Whether anything passes. Nobody is told of what does not.
+    /// Whether messages pass. A closed link drops them silently.
     pub open: bool,
-    /// Whether messages wait until this is false again; then they arrive at once, in order.
+    /// Whether messages are held. When this is cleared, they arrive at once and in order.
     pub clogged: bool,
-    /// Share of the messages that are lost.
+    /// The fraction of messages that are lost.
     pub loss: f64,
-    /// Share of the questions that arrive twice.
+    /// The fraction of requests that arrive twice.
     pub twice: f64,
-    /// Shortest and longest time on the way. Messages overtake each other.
+    /// The minimum and maximum latency. Messages can be reordered.
     pub delay: (Duration, Duration),
-    /// Share of the messages that take ten times as long.
+    /// The fraction of messages that take ten times as long.
     pub late: f64,
 }
 
@@ -46,23 +46,20 @@ impl Default for Link {
     }
 }
 
-/// A question that was answered, for who watches.
+/// A request and its response, as passed to a watcher.
 pub struct Exchange<'a> {
-    /// Who asked.
+    /// The requesting node.
     pub from: NodeId,
-    /// Who answers.
+    /// The responding node.
     pub to: NodeId,
-    /// For whom the question was.
     pub service: Service,
-    /// The question.
     pub question: &'a Bytes,
-    /// The answer.
     pub answer: &'a Bytes,
 }
 
 type Watcher = Arc<dyn Fn(&Exchange<'_>) + Send + Sync>;
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone)]
 enum Parcel {
     Question {
@@ -78,7 +75,7 @@ enum Parcel {
         answer: Answer,
         number: u64,
     },
-    /// Who asked notices that no answer will come.
+    /// Notifies the requester that no response will arrive.
     Broken {
         to: NodeId,
         number: u64,
@@ -101,7 +98,7 @@ impl Parcel {
         }
     }
 
-    /// Who answers, or would.
+    /// Returns the node that responds, or would have responded.
     fn answerer(&self) -> NodeId {
         match self {
             Self::Question { to, .. } | Self::Broken { to, .. } => *to,
@@ -110,10 +107,10 @@ impl Parcel {
     }
 }
 
-/// After so long a real link notices that the other end is silent, and whoever waits on it is told.
+/// The time after which a real link detects a silent peer and fails its pending requests.
 const SILENCE: Duration = Duration::from_millis(1_500);
 
-/// One life of a node, as the network sees it.
+/// The network endpoint of one incarnation of a node.
 struct End {
     life: u64,
     disk: SimDisk,
@@ -131,7 +128,7 @@ struct State {
     under_way: BTreeMap<(Duration, u64), Parcel>,
     held: BTreeMap<(NodeId, NodeId), VecDeque<Parcel>>,
     asking: BTreeMap<u64, (NodeId, oneshot::Sender<Answer>)>,
-    /// Questions that a process has got and not answered yet.
+    /// The requests that a process has received and not yet responded to.
     answering: BTreeMap<u64, NodeId>,
     next: u64,
     trace: DefaultHasher,
@@ -143,7 +140,7 @@ struct State {
 #[derive(Clone)]
 pub struct Wires(Arc<Mutex<State>>);
 
-/// One life of a node on the [`Wires`].
+/// The network interface of one incarnation of a node on the [`SimFabric`].
 pub struct SimNetwork {
     wires: Wires,
     me: NodeId,
@@ -171,7 +168,7 @@ impl State {
         time
     }
 
-    /// Sends a message off; what the link loses is gone.
+    /// Sends a message, subject to the faults of its link.
     fn send(&mut self, parcel: Parcel) {
         let link = self.link(parcel.way());
         if !link.open {
@@ -192,7 +189,7 @@ impl State {
         self.put(at, parcel);
     }
 
-    /// A question or its answer is gone: who asked is told when the link has been silent for long enough.
+    /// Fails the request after the idle timeout, because the request or its response was lost.
     fn broken(&mut self, parcel: &Parcel) {
         let (to, number) = (parcel.answerer(), parcel.number());
         self.put(self.now + SILENCE, Parcel::Broken { to, number });
@@ -203,7 +200,7 @@ impl State {
         self.under_way.insert((at, self.next), parcel);
     }
 
-    /// What arrives now.
+    /// Returns the next message that is due.
     fn due(&mut self) -> Option<Parcel> {
         loop {
             let entry = self.under_way.first_entry()?;
@@ -233,7 +230,7 @@ impl State {
 }
 
 impl Wires {
-    /// No nodes yet; the seed decides about each message.
+    /// Creates a network without nodes. The seed determines the fate of each message.
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(State {
             now: Duration::ZERO,
@@ -252,17 +249,17 @@ impl Wires {
         })))
     }
 
-    /// How links are that are not set otherwise.
+    /// Sets the conditions of all links that have no override.
     pub fn set_usual(&self, link: Link) {
         self.0.lock().usual = link;
     }
 
-    /// How one direction of a link is at the moment.
+    /// Returns the current conditions of one direction of a link.
     pub fn link(&self, from: NodeId, to: NodeId) -> Link {
         self.0.lock().link((from, to))
     }
 
-    /// Changes one direction of a link. What was held back and may pass now arrives at once.
+    /// Changes one direction of a link. Held messages that may now pass arrive immediately.
     pub fn change(&self, from: NodeId, to: NodeId, change: impl FnOnce(&mut Link)) {
         let mut state = self.0.lock();
         let mut link = state.link((from, to));
@@ -276,7 +273,7 @@ impl Wires {
         }
     }
 
-    /// All links as usual again.
+    /// Restores the default conditions on all links.
     pub fn heal(&self) {
         let mut state = self.0.lock();
         state.links.clear();
@@ -286,22 +283,22 @@ impl Wires {
         }
     }
 
-    /// What happened to messages, by kind.
+    /// Returns the number of message faults, by kind.
     pub fn counts(&self) -> BTreeMap<&'static str, u64> {
         self.0.lock().counts.clone()
     }
 
-    /// A number that differs when anything differed on the network.
+    /// Returns a hash of all network events, for comparing runs.
     pub fn trace(&self) -> u64 {
         self.0.lock().trace.finish()
     }
 
-    /// Calls `watcher` for each answer, when it leaves its node.
+    /// Calls `watcher` for each response when it leaves its node.
     pub fn watch(&self, watcher: impl Fn(&Exchange<'_>) + Send + Sync + 'static) {
         self.0.lock().watcher = Some(Arc::new(watcher));
     }
 
-    /// A node's new life. Questions of an earlier one have no answer any more.
+    /// Attaches a new incarnation of a node. Requests to an earlier incarnation get no response.
     pub(super) fn attach(
         &self,
         me: NodeId,
@@ -323,7 +320,7 @@ impl Wires {
         SimNetwork { wires: self.clone(), me, life, disk }
     }
 
-    /// The process of the node is gone.
+    /// Detaches a node whose process has exited.
     pub(super) fn detach(&self, me: NodeId) {
         let mut state = self.0.lock();
         state.ends.remove(&me);
@@ -338,13 +335,13 @@ impl Wires {
         }
     }
 
-    /// The host of a node that ended refuses connections now: whoever had one notices it at once.
+    /// Notifies all connected peers immediately that the node's host refuses connections.
     pub(super) fn refuse(&self, gone: NodeId) {
         let state = self.0.lock();
         for (me, end) in &state.ends {
             if state.link((*me, gone)).open && state.link((gone, *me)).open {
                 let watchers = end.watchers.clone();
-                // in the process of the node, as all that it does
+                // The watchers run in the node's own process, like all its other code.
                 end.runtime.spawn(async move {
                     watchers.iter().for_each(|watcher| watcher(gone, network::Hint::Died));
                 });
@@ -352,7 +349,7 @@ impl Wires {
         }
     }
 
-    /// Time goes on; what is due arrives.
+    /// Advances the time and delivers the messages that are due.
     pub(super) fn deliver(&self, now: Duration) {
         self.0.lock().now = now;
         loop {
@@ -389,7 +386,7 @@ impl Wires {
             state.send(Parcel::Answer { from: to, to: from, answer: Err(error), number });
         };
         let Some(end) = state.ends.get(&to) else {
-            // the machine answers for the process that is not there
+            // The host refuses the connection, because no process is listening.
             let error = LinkError::Unreachable(to, "connection refused".into());
             return refuse(&mut state, error);
         };
@@ -411,7 +408,7 @@ impl Wires {
         let Asked { from, to, service, body, number, life, disk } = asked;
         {
             let mut state = self.0.lock();
-            // the power may have gone in the middle of what led to this answer
+            // The power may have failed while the request was being handled.
             if disk.is_off() || state.ends.get(&to).is_none_or(|end| end.life != life) {
                 return;
             }
@@ -426,7 +423,7 @@ impl Wires {
     }
 }
 
-/// A question that is being answered.
+/// A request that is being handled.
 struct Asked {
     from: NodeId,
     to: NodeId,

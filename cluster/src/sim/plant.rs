@@ -1,22 +1,23 @@
-//! Faults planted on purpose, to see that the simulation finds them. The thread that simulates chooses
-//! one; outside the tests of this crate there is nothing to choose, and nothing of them is compiled.
+//! Deliberate bugs, which verify that the simulation detects them. The simulating thread selects
+//! one. Outside this crate's tests none can be selected, and their code is compiled out.
 
-/// What is wrong.
+/// A deliberate bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plant {
     /// The log reports entries as durable before they are synced.
     NoSync,
-    /// A vote is answered before it is on disk.
+    /// A vote is granted before it is on disk.
     UnflushedVote,
-    /// Entries of a leader of an old term are accepted.
+    /// Entries from a leader of an old term are accepted.
     NoTermCheck,
-    /// Whoever led once reads without asking.
+    /// A node that considers itself the leader serves reads without checking its lease.
     NoLeaseCheck,
-    /// A command that is repeated with its id is applied again. The state machines of tests look here.
+    /// A retried command with the same id is applied again. The test state machines implement this
+    /// bug.
     NoRequestCheck,
 }
 
-/// All of them.
+/// All injectable bugs.
 pub const ALL: [Plant; 5] = [
     Plant::NoSync,
     Plant::UnflushedVote,
@@ -30,19 +31,19 @@ thread_local! {
     static PLANTED: std::cell::Cell<Option<Plant>> = const { std::cell::Cell::new(None) };
 }
 
-/// From now on this thread has that fault, or none.
+/// Selects the bug for this thread, or clears it.
 #[cfg(test)]
 pub fn set(plant: Option<Plant>) {
     PLANTED.set(plant);
 }
 
-/// Whether this thread has that fault.
+/// Returns whether this thread has selected `bug`.
 #[cfg(test)]
 pub fn is(plant: Plant) -> bool {
     PLANTED.get() == Some(plant)
 }
 
-/// Never.
+/// Always returns `false` outside tests.
 #[cfg(not(test))]
 #[inline]
 pub const fn is(_: Plant) -> bool {

@@ -1,7 +1,7 @@
-//! One node with two groups in the simulation, crashed at every step.
+//! Simulates one node with two groups, and crashes it at every step.
 //!
-//! What must hold whatever happens: everything that was acknowledged is in the state machine once,
-//! nothing is there twice or in part, and the node starts again.
+//! In every case, each acknowledged command is in the state machine exactly once, no command is
+//! duplicated or partial, and the node restarts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,12 +24,12 @@ mod refusals;
 use machine::Journal;
 
 const GROUPS: u64 = 2;
-/// Small segments, so that a short run fills and recycles several.
+/// The segments are small, so that a short run fills and recycles several.
 const LOG: LogOptions = LogOptions { segment: 4096, min_free: 0, cache: 1024 };
-/// Longer than any run needs that gets anywhere.
+/// A time limit that no run reaches unless it hangs.
 const HANG: Duration = Duration::from_secs(20);
 
-/// What the world outside knows.
+/// The commands that clients have proposed, and those that were acknowledged.
 #[derive(Clone, Default)]
 struct World {
     next: u64,
@@ -41,7 +41,7 @@ fn folder(group: u64) -> PathBuf {
     PathBuf::from(format!("/state-{group}"))
 }
 
-/// A payload that shows when part of it is missing.
+/// Builds a payload in which truncation is detectable.
 fn payload(number: u64, len: usize) -> Vec<u8> {
     let mut bytes = number.to_le_bytes().to_vec();
     bytes.extend((0..len).map(|i| (i as u64 ^ number) as u8));
@@ -70,7 +70,7 @@ async fn start_with(
     Ok((node, groups))
 }
 
-/// Proposes `count` commands at once.
+/// Proposes `count` commands concurrently.
 async fn propose(
     world: &mut World,
     groups: &[Group],
@@ -89,7 +89,7 @@ async fn propose(
     let mut outcome = Ok(());
     for (id, answer) in futures_util::future::join_all(under_way).await {
         match answer {
-            // the machine answers with the command itself
+            // The state machine responds with the command itself.
             Ok(answer) => drop(world.acknowledged.insert((id, answer.to_vec()))),
             Err(error) => outcome = Err(error),
         }
@@ -97,7 +97,7 @@ async fn propose(
     outcome
 }
 
-/// Some work; ends early when something fails.
+/// Runs a workload, and stops at the first error.
 async fn work(
     world: &mut World,
     disk: &SimDisk,
@@ -120,13 +120,14 @@ async fn work(
     node.shutdown().await.map_err(|error| error.to_string())
 }
 
-/// Runs `task` on a runtime of its own, which ends with it: what the power cut leaves of a process.
+/// Runs `task` on its own runtime. Dropping the runtime afterwards ends all other tasks, as a power
+/// failure would.
 fn in_process<T>(task: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async { tokio::time::timeout(HANG, task).await.expect("it hangs") })
 }
 
-/// What is wrong with the disk's state, after a start that brings everything up to date.
+/// Restarts the node to bring its state up to date, then checks the invariants.
 fn check(world: &World, disk: &SimDisk) -> Result<(), String> {
     in_process(async {
         let (node, _) = start(disk, 0).await.map_err(|error| format!("no start: {error}"))?;
@@ -157,7 +158,7 @@ fn check(world: &World, disk: &SimDisk) -> Result<(), String> {
     }
 }
 
-/// Operations of a run that nothing disturbs.
+/// Returns the number of disk operations in a run without faults.
 fn undisturbed(steps: u64) -> u64 {
     let disk = SimDisk::new(0);
     let mut world = World::default();
@@ -168,7 +169,7 @@ fn undisturbed(steps: u64) -> u64 {
     disk.operations()
 }
 
-/// The fixed work, crashed at an operation. `Err` says what does not hold.
+/// Runs the fixed workload with a crash at `operation`. The error describes the violated invariant.
 fn crashed(operation: u64, steps: u64, how: Crash, lie: Option<Lie>) -> Result<(), String> {
     let disk = SimDisk::new(operation);
     if let Some(about) = lie {
@@ -182,7 +183,8 @@ fn crashed(operation: u64, steps: u64, how: Crash, lie: Option<Lie>) -> Result<(
     check(&world, &disk)
 }
 
-/// Runs the cases on some threads: most of a run's time is openraft waiting for its own tick.
+/// Runs the cases on several threads, because a run spends most of its time waiting for openraft's
+/// tick.
 fn all<T: Send + Sync>(cases: Vec<T>, run: impl Fn(&T) + Sync) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
@@ -228,10 +230,10 @@ fn a_disk_that_only_claims_to_sync_is_found_out() {
     }
 }
 
-/// Lives of one disk.
+/// The number of times that a node is started on one disk.
 const LIVES: u64 = 6;
 
-/// Several lives of one disk, each ended at random.
+/// Starts a node on one disk several times, and crashes it at a random point each time.
 fn lives(seed: u64) -> Result<(), String> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
     let mut disk = SimDisk::new(seed);
@@ -242,7 +244,8 @@ fn lives(seed: u64) -> Result<(), String> {
         let _ = in_process(work(&mut world, &disk, seed, steps, &mut random));
         let how = if random.random() { Crash::Power } else { Crash::Process };
         disk = disk.crash(how);
-        // not always: the clean stop of a check heals what a second crash would show
+        // Not every crash is checked, because the clean shutdown in a check would hide what a
+        // second crash exposes.
         if life == LIVES - 1 || random.random() {
             check(&world, &disk).map_err(|what| format!("life {life}, {how:?}: {what}"))?;
             disk = disk.crash(Crash::Power);

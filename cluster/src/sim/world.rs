@@ -1,8 +1,8 @@
-//! Many simulated machines in one thread, in steps of a millisecond.
+//! Simulates many machines on one thread, in steps of a millisecond.
 //!
-//! Each machine has a runtime of its own, so that a crash ends everything that ran there between two
-//! instructions that anybody outside can tell apart: its disk takes no more, its messages stay inside,
-//! and then the runtime is dropped. Machines run one after the other, in an order from the seed.
+//! Each machine has its own runtime, so that a crash appears instantaneous from outside: the disk
+//! accepts no more writes, no more messages are sent, and then the runtime is dropped. In each step
+//! the machines run one after another, in an order derived from the seed.
 
 use std::{
     collections::BTreeMap,
@@ -22,21 +22,21 @@ use rand_chacha::ChaCha12Rng;
 use super::{Crash, SimDisk, SimNetwork, Wires, host::Host};
 use crate::{Environment, NodeId};
 
-/// How far time goes in one step.
+/// The simulated time per step.
 const STEP: Duration = Duration::from_millis(1);
 
-/// A counter that all share: later events have greater numbers.
+/// A shared counter that gives later events greater numbers.
 #[derive(Clone, Default)]
 pub struct Sequence(Arc<AtomicU64>);
 
 impl Sequence {
-    /// The next number.
+    /// Returns the next number.
     pub fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
-/// Simulated machines and what is between them.
+/// The simulated machines and the network between them.
 pub struct World {
     hosts: BTreeMap<NodeId, Host>,
     wires: Wires,
@@ -46,19 +46,19 @@ pub struct World {
     scratch: PathBuf,
 }
 
-/// What a new process gets.
+/// The resources of a newly started process.
 pub struct Boot {
-    /// Clock, disk, randomness and tasks of the machine.
+    /// The machine's clock, disk, randomness and spawner.
     pub environment: Environment,
-    /// The way to others.
     pub network: Arc<SimNetwork>,
-    /// A folder of the machine. On the simulated disk it has the same name as on the real one, which
-    /// only state machines with real files use.
+    /// The machine's directory. The path is the same on the simulated disk and on the real one,
+    /// which only state machines with real files use.
     pub folder: PathBuf,
 }
 
 impl World {
-    /// No machines yet. State machines with real files find them in `scratch`.
+    /// Creates a world without machines. State machines that need real files keep them in
+    /// `scratch`.
     pub fn new(seed: u64, scratch: &Path) -> Self {
         let mut random = ChaCha12Rng::seed_from_u64(seed);
         let wires = Wires::new(random.random());
@@ -72,7 +72,7 @@ impl World {
         self.hosts.insert(node, Host::new(seed));
     }
 
-    /// All machines.
+    /// Returns the ids of all machines.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.hosts.keys().copied().collect()
     }
@@ -87,14 +87,14 @@ impl World {
         Ok(Boot { environment, network, folder })
     }
 
-    /// Runs a task in the process of a machine, if there is one.
+    /// Spawns a task in a machine's process, if it has one.
     pub fn spawn(&self, node: NodeId, task: impl Future<Output = ()> + Send + 'static) {
         if let Some(runtime) = self.hosts.get(&node).and_then(|host| host.runtime.as_ref()) {
             runtime.spawn(task);
         }
     }
 
-    /// Ends the process of a machine; its disk is then what the crash left.
+    /// Crashes a machine's process, and replaces its disk with the state that survives the crash.
     pub fn crash(&mut self, node: NodeId, how: Crash) {
         self.wires.detach(node);
         if how == Crash::Process {
@@ -107,8 +107,8 @@ impl World {
         }
     }
 
-    /// Lets a millisecond pass. Returns the machines whose disk went off meanwhile: [`Self::crash`]
-    /// must be called for them.
+    /// Advances by one millisecond. Returns the machines whose disk lost power during the step; the
+    /// caller must call [`Self::crash`] for them.
     pub fn step(&mut self) -> Vec<NodeId> {
         self.now += STEP;
         self.wires.deliver(self.now);
@@ -124,55 +124,55 @@ impl World {
         order
     }
 
-    /// The process of a machine does nothing while time passes (as at SIGSTOP), or goes on.
+    /// Suspends a machine's process, as SIGSTOP does, or resumes it. Time keeps passing.
     pub fn stop(&mut self, node: NodeId, stopped: bool) {
         if let Some(host) = self.hosts.get_mut(&node) {
             host.stopped = stopped;
         }
     }
 
-    /// How fast a machine's clocks run: 1.1 is 10 % too fast.
+    /// Sets the speed of a machine's clocks: 1.1 is 10% too fast.
     pub fn set_rate(&mut self, node: NodeId, rate: f64) {
         if let Some(host) = self.hosts.get_mut(&node) {
             host.rate = rate;
         }
     }
 
-    /// Moves a machine's wall clock by milliseconds, and only it.
+    /// Shifts a machine's wall clock without affecting its monotonic clock.
     pub fn jump(&mut self, node: NodeId, milliseconds: i64) {
         if let Some(host) = self.hosts.get(&node) {
             host.jump(milliseconds);
         }
     }
 
-    /// Longest time for which a piece of work on a machine's disk waits.
+    /// Sets the maximum delay of a disk operation on a machine.
     pub fn set_slow(&mut self, node: NodeId, longest: Duration) {
         if let Some(host) = self.hosts.get(&node) {
             host.slow(longest);
         }
     }
 
-    /// A machine's disk. Another one after each crash.
+    /// Returns a machine's disk. Each crash replaces it.
     pub fn disk(&self, node: NodeId) -> Option<SimDisk> {
         self.hosts.get(&node).map(|host| host.disk.clone())
     }
 
-    /// Whether a process runs on a machine.
+    /// Returns whether a process is running on a machine.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.hosts.get(&node).is_some_and(|host| host.runtime.is_some() && !host.disk.is_off())
     }
 
-    /// The links.
+    /// Returns the network.
     pub fn wires(&self) -> &Wires {
         &self.wires
     }
 
-    /// Numbers in the order of events.
+    /// Returns the counter that orders events.
     pub fn sequence(&self) -> &Sequence {
         &self.sequence
     }
 
-    /// How long the world has existed.
+    /// Returns the simulated time since the start.
     pub fn now(&self) -> Duration {
         self.now
     }

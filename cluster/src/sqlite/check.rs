@@ -1,4 +1,5 @@
-//! Looking for damage: SQLite's pages have no checksums, and a damaged one may be read for the first time years later.
+//! Database integrity checks. SQLite pages have no checksums, and a corrupt page may not be read
+//! until years later.
 
 use std::{
     path::Path,
@@ -10,15 +11,16 @@ use rusqlite::{Connection, OpenFlags};
 use super::held;
 use crate::MachineError;
 
-/// Steps of the check between two rests.
+/// The number of SQLite steps between two sleeps.
 const STEPS: i32 = 200;
-/// Part of the time that it rests.
+/// The ratio of sleeping time to working time.
 const REST: u32 = 3;
-/// Longest rest at a time.
+/// The maximum length of one sleep.
 const LONGEST: Duration = Duration::from_millis(100);
 
-/// Compares all pages of the database at `path` with each other, which may be in use, and says what is wrong first. Blocks for
-/// minutes where the database is large, and leaves three quarters of the time to others.
+/// Checks the consistency of all pages of the database at `path`, which may be in use, and returns
+/// the first problem. Blocks for minutes on a large database, and sleeps for three quarters of that
+/// time.
 pub fn check(path: &Path) -> Result<Option<String>, MachineError> {
     let _held = held::file(path)?;
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
@@ -37,7 +39,7 @@ pub fn check(path: &Path) -> Result<Option<String>, MachineError> {
     }
 }
 
-/// Table by table, so that no view of the whole keeps the log of the database from being emptied.
+/// Checks one table at a time, so that no long read transaction keeps the WAL from being truncated.
 fn problem(db: &Connection) -> Result<Option<String>, MachineError> {
     let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0";
     let tables: Vec<String> =

@@ -1,7 +1,8 @@
-//! Database files that are kept open beside SQLite, to sync them.
+//! Keeps database files open alongside SQLite, so that they can be synced.
 //!
-//! The kernel drops all locks that a process has on a file as soon as it closes any descriptor of it, and SQLite would not notice
-//! that its own are gone. So there is one descriptor for each file, and it is closed after the last connection.
+//! The kernel releases all of a process's locks on a file when the process closes any descriptor of
+//! that file, and SQLite would not notice losing its locks. Each file therefore has one shared
+//! descriptor, which is closed after the last connection.
 
 use std::{
     collections::HashMap,
@@ -14,12 +15,12 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Held as long as a connection to the file is open.
+/// A descriptor that must be held while any connection to the file is open.
 pub(super) type Held = Arc<File>;
 
 static FILES: Mutex<Option<HashMap<PathBuf, Weak<File>>>> = Mutex::new(None);
 
-/// The one descriptor of the database file at `path`.
+/// Returns the shared descriptor of the database file at `path`.
 pub(super) fn file(path: &Path) -> io::Result<Held> {
     let mut files = FILES.lock();
     let files = files.get_or_insert_default();
@@ -27,7 +28,7 @@ pub(super) fn file(path: &Path) -> io::Result<Held> {
     let present = path.metadata()?;
     if let Some(held) = files.get(path).and_then(Weak::upgrade) {
         let known = held.metadata()?;
-        // another file may have this name by now
+        // The path may refer to a different file by now.
         if (known.dev(), known.ino()) == (present.dev(), present.ino()) {
             return Ok(held);
         }

@@ -1,4 +1,4 @@
-//! Read-only connections on threads of their own.
+//! Read-only connections on dedicated threads.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -21,8 +21,8 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// Opens `count` read-only connections (at least one), each on a thread of its own. The threads
-    /// end with the last clone.
+    /// Opens `count` read-only connections (at least one), each on its own thread. The threads exit
+    /// when the last clone is dropped.
     pub fn open(env: &Environment, path: &Path, count: usize) -> Result<Self, MachineError> {
         let (jobs, queue) = mpsc::unbounded_channel::<Job>();
         let queue = Arc::new(Mutex::new(queue));
@@ -39,7 +39,8 @@ impl Readers {
         Ok(Self { jobs })
     }
 
-    /// Runs `query` on a free connection inside one read transaction, so that it sees one state.
+    /// Runs `query` on an idle connection in one read transaction, so that it sees a consistent
+    /// state.
     pub async fn read<T, F>(&self, query: F) -> Result<T, MachineError>
     where
         T: Send + 'static,
@@ -47,7 +48,7 @@ impl Readers {
     {
         let (answer, result) = oneshot::channel();
         let job: Job = Box::new(move |connection| {
-            // whoever asked may have gone away meanwhile: save the work
+            // Skip the query if the caller has been cancelled.
             if !answer.is_closed() {
                 let _ = answer.send(in_transaction(connection, query));
             }
@@ -58,14 +59,14 @@ impl Readers {
     }
 }
 
-/// `_held` is dropped after the connection.
+/// Runs jobs on one connection. `_file` is dropped after the connection.
 async fn serve(
     _held: Held,
     mut connection: Connection,
     queue: Arc<Mutex<mpsc::UnboundedReceiver<Job>>>,
 ) {
     loop {
-        // one waits for the next job, the others for that one
+        // One reader waits for the next job, and the others wait for the lock.
         let job = queue.lock().await.recv().await;
         let Some(job) = job else { return };
         job(&mut connection);
@@ -76,7 +77,7 @@ fn in_transaction<T>(
     connection: &mut Connection,
     query: impl FnOnce(&Connection) -> Result<T, MachineError>,
 ) -> Result<T, MachineError> {
-    // dropped without commit: a read transaction has nothing to keep
+    // The transaction is dropped without a commit, because it only reads.
     let transaction = connection.transaction()?;
     catch_unwind(AssertUnwindSafe(|| query(&transaction)))
         .unwrap_or_else(|_| Err(MachineError::Storage("a query panicked".into())))

@@ -5,7 +5,7 @@ const STEPS: &[Migration] =
     &[Migration::Changes("CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT NOT NULL) STRICT")];
 const SIZE: &str = "ALTER TABLE item ADD size INTEGER NOT NULL DEFAULT 3";
 
-/// [`STEPS`] and one more.
+/// Returns [`STEPS`] followed by `step`.
 fn and(step: Migration) -> Vec<Migration> {
     STEPS.iter().copied().chain([step]).collect()
 }

@@ -1,4 +1,4 @@
-//! A state machine over SQLite that counts, shared by the tests of this crate.
+//! A SQLite state machine that stores and counts commands, shared by the tests of this crate.
 #![allow(dead_code, missing_docs, unreachable_pub, clippy::unwrap_used)]
 
 use std::{
@@ -17,7 +17,7 @@ const STEPS: &[Migration] = &[Migration::Changes(
     "CREATE TABLE entry (position INTEGER PRIMARY KEY, request INTEGER UNIQUE, data BLOB NOT NULL) STRICT",
 )];
 
-/// A command at which the state machine fails, as at a broken disk.
+/// A command that makes the state machine fail, as a broken disk would.
 pub const POISON: &[u8] = b"poison";
 /// A command that makes SQLite report a full disk.
 pub const OVERFLOW: &[u8] = b"overflow";
@@ -37,7 +37,8 @@ fn split_request_id(command: &[u8]) -> (Option<i64>, &[u8]) {
     }
 }
 
-/// Stores every command whose request id is absent or new, and answers with the number of stored commands.
+/// Stores every command whose request id is absent or new, and responds with the number of stored
+/// commands.
 pub struct Ledger(Database);
 
 impl Ledger {
@@ -95,7 +96,7 @@ impl StateMachine for Ledger {
     }
 }
 
-/// What the ledger at `path` holds.
+/// Returns the commands in the ledger at `path`.
 pub fn content(path: &Path) -> Vec<Vec<u8>> {
     let mut database = Database::open(path, STEPS).unwrap();
     let mut statement =

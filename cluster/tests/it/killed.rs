@@ -1,4 +1,4 @@
-//! A process that dies at every named fail point and at random, and is started again.
+//! Kills a process at every named fail point and at random times, and restarts it.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::{
@@ -15,18 +15,18 @@ use posthouse_cluster::failpoint;
 
 use crate::common::{content, ledger_path, open, start};
 
-/// Tells the child that it is one, and its folder.
+/// The environment variable that marks the child process and names its directory.
 const CHILD: &str = "POSTHOUSE_TEST_CHILD";
-/// Which life of the folder this is.
+/// The environment variable that numbers the runs in one directory.
 const LIFE: &str = "POSTHOUSE_TEST_LIFE";
-/// Commands of one life.
 const COMMANDS: u64 = 60;
 
 fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(bytes[..8].try_into().unwrap())
 }
 
-/// Each test starts itself again as the child that dies. In that child, this function does not return.
+/// Runs the child's workload and exits if this process is the child. Each test executes itself
+/// again as the child that is killed.
 fn run_if_child() {
     let Some(folder) = std::env::var_os(CHILD) else { return };
     let folder = Path::new(&folder);
@@ -63,7 +63,7 @@ fn live(folder: &Path, life: u64, fail_point: &str) -> std::process::Child {
         .unwrap()
 }
 
-/// Starts again, and sees what is there.
+/// Restarts the node and checks its contents.
 fn check(folder: &Path, what: &str) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let began = Instant::now();
@@ -107,7 +107,7 @@ fn nothing_acknowledged_is_lost_or_doubled_when_killed_at_random() {
     let folder = tempfile::tempdir().unwrap();
     for round in 0..5u64 {
         let mut child = live(folder.path(), round, "");
-        // not the same moment each time, whatever the machine's speed
+        // The kill time varies between rounds, whatever the speed of the machine.
         std::thread::sleep(Duration::from_millis(20 + round * 37 % 150));
         child.kill().unwrap();
         child.wait().unwrap();

@@ -1,4 +1,4 @@
-//! One node with real files.
+//! Tests one node with real files.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ async fn a_new_group_leads_at_once() {
     let started = Instant::now();
     let group = start(&node, folder.path(), 0).await;
     let took = started.elapsed();
-    // some 50 ms; the bound is for a machine that does much else
+    // The start takes about 50 ms. The limit allows for a busy machine.
     assert!(took < Duration::from_secs(2), "took {took:?}");
     let status = group.status();
     assert_eq!((status.leader, status.failed), (Some(node.id()), None));

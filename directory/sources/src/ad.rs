@@ -1,4 +1,4 @@
-//! Active Directory: its attributes (MS-ADA1..3), and what it is asked.
+//! Active Directory support: attribute mapping (MS-ADA1..3) and queries.
 
 mod codec;
 mod dirsync;

@@ -1,4 +1,4 @@
-//! What the table of fields makes of an entry, for all kinds of directories.
+//! Extracts field values from an entry according to the mapping table, for all kinds of directory.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +10,20 @@ use crate::{
     options::{EntryRule, Field, Options},
 };
 
-/// Longest text in bytes that is taken over from an entry: what the directory of this cluster keeps of one.
+/// The maximum length of a value taken from an entry, in bytes. It equals the limit of the
+/// cluster's directory.
 pub(crate) const MAX_TEXT: usize = 1_024;
-/// Most values of a list of names that are taken over; a little more than is kept, so that it is told.
+/// The maximum number of names taken from one list. It is slightly above the stored limit, so that
+/// the excess is reported.
 const MAX_NAMES: usize = 64;
-/// The same of addresses.
+/// The maximum number of addresses, chosen like `MAX_NAMES`.
 const MAX_ADDRESSES: usize = 512;
 
-/// The entry within the bounds: texts are cut, lists shortened, and names of which a part would be another name left out.
+/// Applies the size limits to an entry. Texts and lists are truncated. Overlong names are dropped,
+/// because a prefix would be a different name.
 ///
 /// # Errors
-/// [`Skipped::TooLong`] for a key or a distinguished name.
+/// Returns [`MappingError::TooLong`] if the key or the DN is too long.
 pub(crate) fn bounded(mut entry: MappedEntry) -> Result<MappedEntry, Skipped> {
     if entry.key.len() > MAX_TEXT || entry.dn.len() > MAX_TEXT {
         cut(&mut entry.dn);
@@ -80,7 +83,7 @@ fn texts(person: &mut Person) -> [&mut String; 11] {
     ]
 }
 
-/// The first value of the first attribute that has one, trimmed; empty if none has.
+/// Returns the trimmed first value of the first attribute that has one, or an empty string.
 pub(crate) fn first<'a>(entry: &'a Entry, attributes: &[&str]) -> &'a str {
     attributes
         .iter()
@@ -89,7 +92,7 @@ pub(crate) fn first<'a>(entry: &'a Entry, attributes: &[&str]) -> &'a str {
         .unwrap_or_default()
 }
 
-/// All values of all attributes of a field.
+/// Returns all values of all attributes of a field.
 pub(crate) fn all<'a>(entry: &'a Entry, options: &Options, field: Field) -> Vec<&'a str> {
     let mut found = Vec::new();
     for name in options.attributes(field) {
@@ -99,13 +102,14 @@ pub(crate) fn all<'a>(entry: &'a Entry, options: &Options, field: Field) -> Vec<
     found
 }
 
-/// The first value of a field.
+/// Returns the first value of a field.
 pub(crate) fn text<'a>(entry: &'a Entry, options: &Options, field: Field) -> &'a str {
     first(entry, &options.attributes(field))
 }
 
-/// Those with `SMTP:` before them, then the others in the order of the table; lower case, each once. Values of another kind, such
-/// as `X400:`, are passed over.
+/// Returns the entry's addresses in lower case and without duplicates: those with the `SMTP:`
+/// prefix first, then the others in the order of the mapping table. Other address types, such as
+/// `X400:`, are ignored.
 pub(crate) fn addresses(entry: &Entry, options: &Options) -> Vec<String> {
     let values = all(entry, options, Field::Addresses);
     let primary = values.iter().filter_map(|value| value.strip_prefix("SMTP:"));
@@ -140,7 +144,7 @@ pub(crate) fn proxy_addresses(entry: &Entry, options: &Options) -> BTreeMap<Stri
     found
 }
 
-/// What the address book shows, without photo.
+/// Returns the address book fields, without the photo.
 pub(crate) fn person(entry: &Entry, options: &Options) -> Person {
     let field = |field| text(entry, options, field).to_owned();
     Person {
@@ -159,7 +163,7 @@ pub(crate) fn person(entry: &Entry, options: &Options) -> Person {
     }
 }
 
-/// Street; postal code and place; state; country: a line each.
+/// Formats street, postal code with city, state and country, each on its own line.
 fn postal_address(field: &dyn Fn(Field) -> String) -> String {
     let town = format!("{} {}", field(Field::PostalCode), field(Field::City));
     let lines =
@@ -168,10 +172,10 @@ fn postal_address(field: &dyn Fn(Field) -> String) -> String {
     lines.join("\n").replace('\r', "")
 }
 
-/// What there is to say of a room or a thing.
+/// Returns the details of a room or equipment resource.
 pub(crate) fn resource(entry: &Entry, options: &Options) -> ResourceInfo {
     let kind = text(entry, options, Field::ResourceKind).to_lowercase();
-    // 7 is a room's msExchRecipientDisplayType
+    // 7 is the msExchRecipientDisplayType of a room.
     let room =
         matches!(kind.as_str(), "" | "7") || kind.contains("room") || kind.contains("location");
     ResourceInfo {
@@ -182,7 +186,8 @@ pub(crate) fn resource(entry: &Entry, options: &Options) -> ResourceInfo {
     }
 }
 
-/// Whether one of a field's rules holds: of [`Field::Disabled`] or [`Field::Resource`].
+/// Returns whether the entry matches any rule of a field such as [`Field::Disabled`] or
+/// [`Field::Resource`].
 pub(crate) fn is(entry: &Entry, options: &Options, field: Field) -> bool {
     let rules = options.attributes(field);
     rules.iter().filter_map(|rule| EntryRule::parse(rule)).any(|rule| rule.holds(entry))

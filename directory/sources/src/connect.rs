@@ -1,4 +1,4 @@
-//! A protected, signed-on connection to a controller.
+//! Opens a TLS connection to a directory server and binds.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -15,9 +15,8 @@ use crate::{
     trust,
 };
 
-/// Longest wait for a TCP connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Longest wait for TLS, and for the answer to the bind.
+/// The timeout for the TLS handshake, and for the bind response.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// LDAP result codes (RFC 4511 §4.1.9).
@@ -31,19 +30,20 @@ pub(crate) mod code {
     pub(crate) const INVALID_CREDENTIALS: u32 = 49;
 }
 
-/// The authorities of the source; `None` stands for those of the system. Verification is always on.
+/// Returns the TLS configuration for the source's CAs, or `None` to use the system's CAs.
+/// Certificates are always verified.
 pub(crate) fn tls_config(spec: &SourceSpec) -> Result<Option<Arc<ClientConfig>>, SourceError> {
     trust::client_config(&spec.ca).map_err(|_| SourceError::BadAuthority)
 }
 
-/// Connects to one controller and binds.
+/// Connects to one server and performs a simple bind.
 pub(crate) async fn connect(
     spec: &SourceSpec,
     controller: &Controller,
     config: &Option<Arc<ClientConfig>>,
     password: &str,
 ) -> Result<Ldap, SourceError> {
-    // RFC 4513 §5.1.2: a bind without password would succeed and prove nothing.
+    // A bind with an empty password would succeed without authenticating (RFC 4513 §5.1.2).
     if password.is_empty() || spec.bind_name.trim().is_empty() {
         return Err(SourceError::WrongPassword);
     }
@@ -65,7 +65,7 @@ pub(crate) async fn connect(
     }
 }
 
-/// Connects to one controller under TLS, without signing on.
+/// Connects to one server over TLS, without binding.
 pub(crate) async fn protected(
     spec: &SourceSpec,
     controller: &Controller,
@@ -113,7 +113,8 @@ pub(crate) async fn dial(controller: &Controller) -> Result<TcpStream, SourceErr
     Err(SourceError::Unreachable { host: controller.to_string(), cause })
 }
 
-/// The number behind `data` in the text of a refused bind is a Windows error code in hexadecimal.
+/// Classifies a failed bind. The number after `data` in the diagnostic message is a hexadecimal
+/// Windows error code.
 fn refused_bind(text: &str) -> SourceError {
     let data = text.split("data ").nth(1).and_then(|rest| rest.split([',', ' ']).next());
     SourceError::AccountRefused(
@@ -130,7 +131,8 @@ fn refused_bind(text: &str) -> SourceError {
     )
 }
 
-/// What went wrong before anything was said to a controller, with the true cause of a certificate that is not believed.
+/// Converts an error from connection setup, preserving the specific reason why a certificate was
+/// rejected.
 pub fn tls_error(host: &str, error: LdapError) -> SourceError {
     let host = host.to_owned();
     let found = match &error {

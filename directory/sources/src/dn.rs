@@ -1,12 +1,11 @@
-//! Distinguished names (RFC 4514), as far as they must be compared.
+//! Comparison of distinguished names (RFC 4514).
 
-/// Stands between relative names in the form for comparing.
+/// Separates the RDNs in the normalised form.
 const SEPARATOR: char = '\u{1f}';
-/// Most relative names of a distinguished name.
 const MAX_PARTS: usize = 64;
 
-/// A form in which two spellings of one name are the same: lower case, without blanks around separators, escapes resolved. Only
-/// for comparing; `None` if it is no distinguished name.
+/// Normalises a DN for comparison only: lower case, no spaces around separators, escapes resolved.
+/// Returns `None` if `dn` is not a valid DN.
 pub fn normal(dn: &str) -> Option<String> {
     let parts = split(dn)?;
     let mut out = String::with_capacity(dn.len());
@@ -27,13 +26,13 @@ pub fn normal(dn: &str) -> Option<String> {
     Some(out)
 }
 
-/// Whether a name is that of an entry at or below another.
+/// Returns whether `dn` equals `base` or lies below it.
 pub fn is_below(dn: &str, base: &str) -> bool {
     let (Some(dn), Some(base)) = (normal(dn), normal(base)) else { return false };
     dn.strip_suffix(&base).is_some_and(|rest| rest.is_empty() || rest.ends_with(SEPARATOR))
 }
 
-/// Relative names as they are written, outermost last.
+/// Splits a DN into its RDNs as written, leaf first.
 fn split(dn: &str) -> Option<Vec<&str>> {
     let (mut parts, mut start, mut escaped) = (Vec::new(), 0, false);
     for (at, c) in dn.char_indices() {
@@ -57,7 +56,7 @@ fn split(dn: &str) -> Option<Vec<&str>> {
     parts.iter().all(|part| part.contains('=')).then_some(parts)
 }
 
-/// The value behind escapes: `\,` or `\2C`; blanks at the end count only where they are escaped.
+/// Resolves escapes such as `\,` and `\2C`. Trailing spaces are kept only if they are escaped.
 fn unescape(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut keep = 0;
@@ -136,7 +135,7 @@ mod tests {
             "cn=\\c3,dc=x",
             "cn=a\\c",
         ] {
-            // the last one is an escaped letter
+            // The last case is valid: it is an escaped letter.
             assert_eq!(normal(text).is_some(), text == "cn=a\\c", "{text}");
         }
     }

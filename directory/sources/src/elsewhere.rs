@@ -1,20 +1,21 @@
-//! What a search says is on other servers. They are never asked: whoever wants their people adds them as a source.
+//! Collects the referrals that searches return. Referrals are never followed: to synchronise those
+//! accounts, the administrator adds the other server as a source.
 
 use std::collections::BTreeSet;
 
 use crate::error::short;
 
-/// Parts of every Active Directory that hold nobody (MS-ADTS §6.1.1.1); each search from the top of a domain refers to them.
+/// The Active Directory partitions that contain no accounts (MS-ADTS §6.1.1.1). Every search from
+/// the domain root returns referrals to them.
 const HOLD_NOBODY: [&str; 3] = ["cn=configuration,", "dc=domaindnszones,", "dc=forestdnszones,"];
-/// Most that are told of.
 const MAX_TOLD: usize = 20;
 
-/// References that were met (RFC 4511 §4.5.3), as sentences.
+/// The search result references (RFC 4511 §4.5.3) seen so far, as warning messages.
 #[derive(Debug, Default)]
 pub(crate) struct Elsewhere(BTreeSet<String>);
 
 impl Elsewhere {
-    /// Takes the addresses of one reference: all lead to the same.
+    /// Records one reference. All of its URLs name the same subtree, so only the first is used.
     pub(crate) fn met(&mut self, addresses: &[String]) {
         let told = addresses.first().and_then(|address| sentence(address));
         if let Some(told) = told.filter(|_| self.0.len() < MAX_TOLD) {
@@ -22,7 +23,6 @@ impl Elsewhere {
         }
     }
 
-    /// What an administrator should know.
     pub(crate) fn told(&self) -> Vec<String> {
         self.0.iter().cloned().collect()
     }
@@ -53,7 +53,7 @@ fn sentence(address: &str) -> Option<String> {
     })
 }
 
-/// Where an LDAP URL leads (RFC 4516 §2).
+/// The host and DN of an LDAP URL (RFC 4516 §2).
 struct Place {
     host: String,
     dn: String,
@@ -68,7 +68,6 @@ impl Place {
     }
 }
 
-/// `%2C` and the like.
 fn decoded(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -81,7 +80,8 @@ fn decoded(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// `ad.example.test` of `DC=ad,DC=example,DC=test`; nothing of what is no domain.
+/// Converts `DC=ad,DC=example,DC=test` to `ad.example.test`. Returns `None` if the DN does not name
+/// a domain.
 pub(crate) fn domain_of(dn: &str) -> Option<String> {
     let labels: Option<Vec<&str>> = dn
         .split(',')

@@ -1,135 +1,92 @@
-//! Why a source could not be read, with what to do about it.
+//! Errors from reading a source, with their remedies.
 
 use futures_util::FutureExt;
 
 use crate::{flaw::Flaw, options::BadOptions};
 
-/// Why a source could not be read. The text names the cause; [`SourceError::remedy`] says what to do.
+/// An error from reading a source. The message states the cause, and [`SourceError::remedy`] says
+/// what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SourceError {
-    /// No controller is listed, and DNS names none.
+    /// No servers are configured, and DNS lists none.
     #[error("no domain controllers of {domain} were found: {cause}")]
-    NoControllers {
-        /// The directory's domain.
-        domain: String,
-        /// What DNS said.
-        cause: String,
-    },
-    /// A controller's name has no address.
+    NoControllers { domain: String, cause: String },
+    /// A server's host name does not resolve.
     #[error("the host {host} was not found: {cause}")]
-    HostNotFound {
-        /// Its name.
-        host: String,
-        /// What DNS said.
-        cause: String,
-    },
-    /// A controller does not answer, or no longer.
+    HostNotFound { host: String, cause: String },
+    /// A server does not respond.
     #[error("{host} does not answer: {cause}")]
-    Unreachable {
-        /// Controller.
-        host: String,
-        /// What happened.
-        cause: String,
-    },
-    /// The certificate is not believed.
+    Unreachable { host: String, cause: String },
+    /// The server's certificate was rejected.
     #[error("the certificate of {host} {flaw}")]
-    Certificate {
-        /// Controller.
-        host: String,
-        /// Why.
-        flaw: Flaw,
-    },
-    /// TLS failed otherwise.
+    Certificate { host: String, flaw: Flaw },
+    /// TLS failed for a reason other than the certificate.
     #[error("no TLS with {host}: {cause}")]
-    Tls {
-        /// Controller.
-        host: String,
-        /// What was wrong.
-        cause: String,
-    },
-    /// The text of the certificate authority is no PEM certificate.
+    Tls { host: String, cause: String },
+    /// The configured CA is not a PEM certificate.
     #[error("the certificate authority of the source is not a PEM certificate")]
     BadAuthority,
-    /// Name or password of the account for reading are wrong.
+    /// The name or password of the bind account is wrong.
     #[error("the directory refuses the name or the password of the account for reading")]
     WrongPassword,
-    /// The account for reading may not sign on.
+    /// The bind account is not allowed to log in.
     #[error("the directory does not let the account for reading sign on: {0}")]
     AccountRefused(String),
     /// The password of the source cannot be decrypted on this node.
     #[error("the stored password of the source cannot be decrypted")]
     NoPassword,
-    /// The search base does not exist there.
+    /// The search base does not exist in the directory.
     #[error("the search base {0} does not exist in the directory")]
     NoSuchBase(String),
     /// The filter is not an LDAP filter (RFC 4515).
     #[error("{0:?} is not an LDAP filter")]
     BadFilter(String),
-    /// The answer ended before it was complete.
+    /// The response ended before it was complete.
     #[error("the answer of {host} broke off: {cause}")]
-    Interrupted {
-        /// Controller.
-        host: String,
-        /// What happened.
-        cause: String,
-    },
-    /// The controller answered with an error.
+    Interrupted { host: String, cause: String },
+    /// The server returned an error result.
     #[error("{host} refuses to answer: {text} (result {code})")]
     Refused {
-        /// Controller.
         host: String,
-        /// LDAP result code (RFC 4511 §4.1.9).
+        /// The LDAP result code (RFC 4511 §4.1.9).
         code: u32,
-        /// Its text.
+        /// The diagnostic message.
         text: String,
     },
-    /// The answer is not what a directory of this kind gives.
+    /// The response is malformed, or unexpected for this kind of directory.
     #[error("{host} does not answer like a directory of this kind: {cause}")]
-    Garbled {
-        /// Controller.
-        host: String,
-        /// What was wrong.
-        cause: String,
-    },
-    /// The source was read, but the result could not be written here.
+    Garbled { host: String, cause: String },
+    /// The source was read, but the result could not be written to the cluster's directory.
     #[error("what was read could not be written: {0}")]
     NotWritten(String),
-    /// The controller gives no more entries to this account.
+    /// The bind account reached the server's size limit.
     #[error(
         "{host} does not give all entries to the account for reading: its size limit is reached"
     )]
-    SizeLimit {
-        /// Controller.
-        host: String,
-    },
-    /// The controller looks at no more entries for this account.
+    SizeLimit { host: String },
+    /// The bind account reached the server's limit on entries examined.
     #[error(
         "{host} breaks the search of the account for reading off: an administrative limit is reached"
     )]
-    AdminLimit {
-        /// Controller.
-        host: String,
-    },
-    /// What is asked for is on another server.
+    AdminLimit { host: String },
+    /// The search base is on another server.
     #[error("{host} does not have {base}: it refers to {to}")]
     Referred {
-        /// Controller.
         host: String,
-        /// Where it was searched.
         base: String,
-        /// Where that is.
+        /// The referral URLs.
         to: String,
     },
-    /// The mapping of the source is not usable.
+    /// The source's mapping is invalid.
     #[error(transparent)]
     BadMapping(#[from] BadOptions),
-    /// The answer is larger than the limits allow.
+    /// The response exceeds a limit of this crate.
     #[error("the directory has more than {0}")]
     TooLarge(String),
 }
 
 impl SourceError {
-    /// What the administrator can do.
+    /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoControllers { .. } => {
@@ -179,7 +136,7 @@ impl SourceError {
         }
     }
 
-    /// Whether asking another controller may help.
+    /// Returns whether trying another server may help.
     pub(crate) fn another_may_help(&self) -> bool {
         match self {
             Self::HostNotFound { .. }
@@ -189,7 +146,7 @@ impl SourceError {
             | Self::Interrupted { .. }
             | Self::Refused { .. }
             | Self::Garbled { .. } => true,
-            // A wrong password tried at every controller would lock the account.
+            // Trying a wrong password on every server would lock the account.
             Self::WrongPassword | Self::AccountRefused(_) => false,
             Self::NoControllers { .. }
             | Self::BadAuthority
@@ -205,22 +162,23 @@ impl SourceError {
         }
     }
 
-    /// Cause and remedy as one text.
+    /// Returns the cause followed by the remedy.
     pub fn explain(&self) -> String {
         format!("{self}. {}", self.remedy())
     }
 }
 
-/// Longest text of a controller in characters that is passed on.
+/// The maximum length of a server message that is passed on.
 const MAX_SAID: usize = 300;
 
-/// A controller's text on one line, bounded.
+/// Truncates a server's message and replaces its control characters, so that it fits on one line.
 pub(crate) fn short(text: &str) -> String {
     let line = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
     line.take(MAX_SAID).collect()
 }
 
-/// Runs a reading. The protocol library panics on some answers that break the protocol; that ends this reading, not more.
+/// Runs an LDAP operation and converts a panic into an error. The LDAP library panics on some
+/// malformed responses, which must fail only this operation.
 pub(crate) async fn guarded<T>(
     host: &str,
     reading: impl Future<Output = Result<T, SourceError>>,

@@ -1,4 +1,4 @@
-//! What is wrong with the certificate that a controller shows, named for what it is, with its remedy.
+//! Classifies the reasons for rejecting a directory server's certificate, with a remedy for each.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use rustls::{CertificateError, OtherError};
 use rustls_pki_types::{CertificateDer, UnixTime};
 use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
 
-/// Signature algorithms that are no longer taken for safe, by the end of their object identifiers in DER.
+/// Insecure signature algorithms, identified by the last bytes of their DER-encoded OIDs.
 const WEAK: [(&[u8], &str); 5] = [
     // sha1WithRSAEncryption, md5WithRSAEncryption, md2WithRSAEncryption (RFC 3279 §2.2.1)
     (&[0x86, 0xf7, 0x0d, 0x01, 0x01, 0x05], "SHA-1"),
@@ -17,43 +17,42 @@ const WEAK: [(&[u8], &str); 5] = [
     (&[0x2b, 0x0e, 0x03, 0x02, 0x1d], "SHA-1"),
 ];
 
-/// Why a certificate is not believed, as the end of a sentence that begins with it.
+/// The reason why a certificate was rejected. Each message completes a sentence whose subject is
+/// the certificate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Flaw {
-    /// Nobody that is trusted has signed it.
+    /// No trusted CA signed the certificate.
     #[error("is not from a trusted authority: {0}")]
     Untrusted(String),
-    /// It is that of another host.
+    /// The certificate is for another host.
     #[error("is for another name")]
     OtherName,
-    /// It names its host only where nobody looks any more.
+    /// The certificate names its host only in the subject, which verifiers ignore.
     #[error("has no DNS name: it names its host only as its subject")]
     NoName,
-    /// It has expired or is not valid yet, by the clock of this node.
+    /// The certificate has expired or is not yet valid, according to this node's clock.
     #[error("is not valid at this node's time")]
     NotNow,
-    /// It is good, but one above it has expired.
+    /// The certificate is within its validity period, but a CA certificate in its chain is not.
     #[error("was signed by {0}, whose own certificate is not valid at this node's time")]
     AuthorityNotNow(String),
-    /// The signature can be forged.
+    /// The signature algorithm allows forgery.
     #[error("is signed with {0}, which can be forged and is not accepted")]
     Weak(String),
-    /// The authority has taken it back.
     #[error("was revoked by its authority")]
     Revoked,
-    /// It is made for something else (extended key usage).
+    /// The extended key usage does not include server authentication.
     #[error("is not made for servers: its extended key usage lacks server authentication")]
     OtherPurpose,
-    /// Its authority may not sign for such names (RFC 5280 §4.2.1.10).
+    /// The CA's name constraints exclude a name in the certificate (RFC 5280 §4.2.1.10).
     #[error("has a name that its authority may not sign for (name constraints)")]
     NotItsNames,
-    /// Something else.
     #[error("is not accepted: {0}")]
     Other(String),
 }
 
 impl Flaw {
-    /// What the verifier found. One that this crate made knows it already.
+    /// Classifies a verifier error. An error made by [`Self::into_rustls`] is unwrapped.
     pub(crate) fn of(error: &CertificateError) -> Self {
         match error {
             CertificateError::Expired
@@ -98,7 +97,7 @@ impl Flaw {
         }
     }
 
-    /// By the identifier of a signature that could not be checked.
+    /// Classifies an unsupported signature by its algorithm identifier.
     fn of_algorithm(identifier: &[u8]) -> Self {
         let holds = |oid: &[u8]| identifier.windows(oid.len()).any(|part| part == oid);
         if let Some((_, name)) = WEAK.iter().find(|(oid, _)| holds(oid)) {
@@ -108,7 +107,8 @@ impl Flaw {
         Self::Other(format!("its signature is of a kind that is not known ({bytes})"))
     }
 
-    /// The same with the certificates at hand: the verifier does not tell whose has expired.
+    /// Classifies a verifier error with the help of the chain, because the verifier does not report
+    /// which certificate has expired.
     pub(crate) fn within(
         error: &CertificateError,
         shown: &CertificateDer<'_>,
@@ -132,12 +132,12 @@ impl Flaw {
         Self::AuthorityNotNow(name)
     }
 
-    /// As an error of the verifier, from which [`Flaw::of`] has it again.
+    /// Wraps this error in a verifier error, from which [`Self::from_rustls`] recovers it.
     pub(crate) fn into_error(self) -> rustls::Error {
         CertificateError::Other(OtherError(Arc::new(self))).into()
     }
 
-    /// What the administrator can do.
+    /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Untrusted(_) => {

@@ -1,8 +1,9 @@
-//! Joining an Active Directory: the machine account, its names and its keys. What is here talks to controllers and makes keytabs;
-//! what is kept of it is up to `auth`, which sits above and has the vault.
+//! Joins an Active Directory domain: the machine account, its service principal names (SPNs) and
+//! its keys. This module talks to domain controllers and builds keytabs. The `auth` crate, which
+//! depends on this one and owns the vault, stores the results.
 //!
 //! ```text
-//! look (controllers, clock, certificate) ── make (account, names, password) ── Machine::keytab ── auth proves and keeps it
+//! probe (servers, clock, certificate) ── create account (SPNs, password) ── Machine::keytab ── auth verifies and stores it
 //! ```
 
 mod account;

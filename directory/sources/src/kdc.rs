@@ -1,4 +1,4 @@
-//! Where the key distribution centres of a source's realm are.
+//! Forwards Kerberos messages to the key distribution centres (KDCs) of a source's realm.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -14,15 +14,14 @@ use crate::{
     locate::{self, Controller},
 };
 
-/// Longest wait for one of them to take a connection.
 const CONNECT: Duration = Duration::from_millis(1_500);
-/// Longest wait for the answer of one that took it.
 const ANSWER: Duration = Duration::from_secs(4);
-/// Most of them that are tried.
+/// The maximum number of KDC addresses that are tried.
 const MAX_TRIED: usize = 6;
 
-/// Sends a Kerberos message with its four octets of length (RFC 4120 §7.2.2) to the first controller of the source that answers on
-/// `port`, and returns the answer, length included, of at most `limit` bytes.
+/// Sends a Kerberos message, including its four-octet length prefix (RFC 4120 §7.2.2), to the first
+/// server of the source that responds on `port`. Returns the response with its length prefix. The
+/// response body may have at most `limit` bytes.
 pub async fn ask_kdc(
     spec: &SourceSpec,
     port: u16,
@@ -45,7 +44,7 @@ pub async fn ask_kdc(
 async fn addresses(spec: &SourceSpec, port: u16) -> Result<Vec<SocketAddr>, SourceError> {
     let mut found = Vec::new();
     for controller in locate::controllers(spec).await? {
-        // one that is not in DNS is passed over
+        // Hosts that do not resolve are skipped.
         if let Ok(more) = locate::addresses(&Controller { port, ..controller }).await {
             found.extend(more);
         }

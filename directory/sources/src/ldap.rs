@@ -1,7 +1,8 @@
-//! Open Directory, OpenLDAP, 389-ds, FreeIPA and other directories that are read by what LDAP has in common.
+//! Reads Open Directory, OpenLDAP, 389-ds, FreeIPA and other directories with standard LDAP only.
 //!
-//! Changes are found by modifyTimestamp (RFC 4512 §3.4.2), counted by each controller for itself and asked for with an overlap;
-//! who is gone is told by listing all keys. Where there is no modifyTimestamp everything is read again.
+//! Changes are detected by modifyTimestamp (RFC 4512 §3.4.2), which is tracked per server and
+//! queried with an overlap. Deletions are detected by listing all keys. If a directory has no
+//! modifyTimestamp, every sync is a full sync.
 
 mod codec;
 mod reader;

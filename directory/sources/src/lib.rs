@@ -1,12 +1,13 @@
-//! Mapping of accounts from Active Directory, Open Directory and other LDAP directories.
+//! Synchronises accounts from Active Directory, Open Directory and other LDAP directories.
 //!
 //! ```text
-//! controller ── reader (LDAP, IO) ── codec (entries → MappedEntry) ── plan (pure: what changes) ── Syncer (proposes)
+//! server ── reader (LDAP, I/O) ── mapping (MappedEntry) ── plan (pure diff) ── Syncer (Raft proposals)
 //! ```
 //!
-//! A source is not believed when it brings bad news: an answer that is empty, short or cut off removes
-//! nobody; more removals than the threshold wait for the administrator; who is gone is disabled and kept.
-//! [`preview`] shows what would be mapped before anything is written.
+//! Removals are treated with caution. An empty, incomplete or interrupted response removes no
+//! accounts, removals above the threshold wait for the administrator's confirmation, and a removed
+//! account is disabled, not deleted. [`preview`] shows the result of a mapping before anything is
+//! written.
 #![forbid(unsafe_code)]
 
 pub mod ad;

@@ -1,4 +1,4 @@
-//! A signed-on connection to a controller, and searches on it. What they return is complete, or it is an error.
+//! Searches on a bound LDAP connection. Every search returns either a complete result or an error.
 
 use std::time::Duration;
 
@@ -13,16 +13,15 @@ use crate::{
     reader::MAX_ENTRIES,
 };
 
-/// Longest wait for the next entry.
+/// The timeout for receiving the next entry.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Largest entry in bytes that is looked at.
 const MAX_ENTRY: usize = 16 << 20;
 
-/// A signed-on connection.
+/// A bound connection to a directory server.
 pub(crate) struct Link {
     pub(crate) ldap: Ldap,
     pub(crate) controller: Controller,
-    /// References to other servers that were met: they are never followed (A22).
+    /// The referrals that searches have returned. They are never followed (A22).
     pub(crate) elsewhere: Elsewhere,
 }
 
@@ -31,7 +30,7 @@ impl Link {
         Self { ldap, controller, elsewhere: Elsewhere::default() }
     }
 
-    /// The entry of that name, if there is one.
+    /// Reads the entry with this DN, if it exists.
     pub(crate) async fn one(
         &mut self,
         base: &str,
@@ -49,7 +48,7 @@ impl Link {
         Ok(found)
     }
 
-    /// A search with all its pages; without paging if `page` is 0.
+    /// Runs a search through all its pages. A `page_size` of 0 disables paging.
     pub(crate) async fn search(
         &mut self,
         search: Search<'_>,
@@ -72,8 +71,8 @@ impl Link {
         }
     }
 
-    /// One page; returns where the next one begins, empty at the end. References to other servers are never followed
-    /// (A22).
+    /// Reads one page and returns the cookie for the next, which is empty after the last page.
+    /// Referrals are never followed (A22).
     pub(crate) async fn page(
         &mut self,
         search: &Search<'_>,
@@ -90,7 +89,8 @@ impl Link {
         Ok(next_cookie(&self.answer(search, controls, visit).await?))
     }
 
-    /// The whole answer to a search with these controls in place of its own; returns the controls of the answer.
+    /// Runs one search request with `controls` in place of those in `search`, and returns the
+    /// response controls.
     pub(crate) async fn answer(
         &mut self,
         search: &Search<'_>,
@@ -174,7 +174,6 @@ fn too_many() -> SourceError {
     SourceError::TooLarge(format!("{MAX_ENTRIES} entries"))
 }
 
-/// A search.
 pub(crate) struct Search<'a> {
     pub(crate) base: &'a str,
     pub(crate) scope: Scope,
@@ -187,14 +186,14 @@ fn next_cookie(controls: &[Control]) -> Vec<u8> {
     controls
         .iter()
         .find_map(|Control(kind, raw)| match kind {
-            // its parser panics on nonsense
+            // The library's parser for this control panics on malformed values.
             Some(ControlType::PagedResults) => paged_cookie(raw.val.as_deref()?),
             _ => None,
         })
         .unwrap_or_default()
 }
 
-/// The cookie of a realSearchControlValue (RFC 2696 §2).
+/// Extracts the cookie from a realSearchControlValue (RFC 2696 §2).
 fn paged_cookie(value: &[u8]) -> Option<Vec<u8>> {
     let (_, tag) = ldap3::asn1::parse_tag(value).ok()?;
     let PL::C(parts) = tag.payload else { return None };
@@ -204,7 +203,7 @@ fn paged_cookie(value: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// SearchResultEntry (RFC 4511 §4.5.2). `None` if it is malformed or too large.
+/// Parses a SearchResultEntry (RFC 4511 §4.5.2). Returns `None` if it is malformed or too large.
 pub(crate) fn entry_of(found: ResultEntry) -> Option<Entry> {
     let mut parts = constructed(found.0)?.into_iter();
     let dn = primitive(parts.next()?)?;
@@ -223,7 +222,7 @@ pub(crate) fn entry_of(found: ResultEntry) -> Option<Entry> {
     (size <= MAX_ENTRY).then(|| Entry::new(dn, attributes))
 }
 
-/// The addresses of a SearchResultReference (RFC 4511 §4.5.3).
+/// Returns the URLs of a SearchResultReference (RFC 4511 §4.5.3).
 fn addresses_of(found: ResultEntry) -> Vec<String> {
     let parts = constructed(found.0).unwrap_or_default().into_iter().filter_map(primitive);
     parts.filter_map(|part| String::from_utf8(part).ok()).collect()

@@ -1,4 +1,4 @@
-//! Which controllers there are, which are near, and their addresses.
+//! Locates the servers of a source, orders them by site and resolves their addresses.
 
 mod found;
 pub(crate) mod ping;
@@ -13,17 +13,16 @@ use tokio::time::timeout;
 use self::srv::DNS_TIMEOUT;
 use crate::SourceError;
 
-/// Most controllers that are tried.
+/// The maximum number of servers that are tried.
 const MAX_CONTROLLERS: usize = 16;
-/// Most addresses of one controller that are tried.
+/// The maximum number of addresses that are tried per server.
 const MAX_ADDRESSES: usize = 8;
 
-/// A controller to ask.
+/// A domain controller or other directory server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Controller {
-    /// Its DNS name, which its certificate must have.
+    /// The DNS name, which the server's certificate must match.
     pub(crate) host: String,
-    /// Port.
     pub(crate) port: u16,
 }
 
@@ -34,7 +33,7 @@ impl std::fmt::Display for Controller {
 }
 
 impl Controller {
-    /// As it is listed in a source: an IPv6 address stands in brackets.
+    /// Formats the server as a source's configuration lists it, with an IPv6 address in brackets.
     pub(crate) fn address(&self) -> String {
         match self.host.contains(':') {
             true => format!("[{}]:{}", self.host, self.port),
@@ -42,7 +41,7 @@ impl Controller {
         }
     }
 
-    /// `host` or `host:port`; an IPv6 address with a port stands in brackets.
+    /// Parses `host` or `host:port`. An IPv6 address with a port must be in brackets.
     pub(crate) fn parse(text: &str, tls: SourceTls) -> Self {
         let default = port(tls);
         let text = text.trim();
@@ -66,8 +65,9 @@ fn port(tls: SourceTls) -> u16 {
     }
 }
 
-/// Listed controllers in that order, or those that DNS names, the near ones first. `last` answered last: of the listed ones it
-/// comes first, of the others only before those that are not nearer.
+/// Returns the configured servers in their order or, if there are none, those from DNS with the
+/// nearest first. `last` is the server that responded most recently. It comes first among
+/// configured servers, and first within its distance class among discovered ones.
 pub(crate) async fn in_order(
     spec: &SourceSpec,
     last: Option<&Controller>,
@@ -85,22 +85,24 @@ pub(crate) async fn in_order(
     Ok(order)
 }
 
-/// The same when none has answered yet.
+/// Returns the servers in order, without preferring one that responded before.
 pub(crate) async fn controllers(spec: &SourceSpec) -> Result<Vec<Controller>, SourceError> {
     in_order(spec, None).await
 }
 
-/// Remembers that a controller did not do: where DNS names others, they are asked first for a while.
+/// Records that a server failed. Other servers discovered through DNS are then preferred for a
+/// while.
 pub(crate) fn pass_over(controller: &Controller) {
     found::pass_over(&controller.host);
 }
 
-/// The controllers of a source as `host` or `host:port`, in the order in which they are tried: listed ones as they are listed, those of DNS with the ones at
-/// this node's site first. `last` is the one that answered last; it is asked first unless there are nearer ones. Answers of DNS are
-/// remembered for a minute, and go on while it is away.
+/// Returns the servers of a source as `host` or `host:port`, in the order in which they are tried.
+/// Configured servers keep their order, and servers from DNS start with those at this node's site.
+/// `last`, the server that responded most recently, is tried first unless others are nearer. DNS
+/// results are cached for a minute and stay in use while DNS is unavailable.
 ///
 /// # Errors
-/// Why there are none.
+/// Returns the reason why no server was found.
 pub async fn controllers_of(spec: &SourceSpec, last: Option<&str>) -> Result<Vec<String>, String> {
     let last = last.map(|last| Controller::parse(last, spec.tls));
     let order = in_order(spec, last.as_ref()).await.map_err(|error| error.to_string())?;
@@ -112,7 +114,7 @@ pub async fn controllers_of(spec: &SourceSpec, last: Option<&str>) -> Result<Vec
     Ok(order.into_iter().map(shown).collect())
 }
 
-/// The addresses of a controller.
+/// Resolves a server's host name.
 pub(crate) async fn addresses(controller: &Controller) -> Result<Vec<SocketAddr>, SourceError> {
     if let Ok(ip) = controller.host.parse() {
         return Ok(vec![SocketAddr::new(ip, controller.port)]);

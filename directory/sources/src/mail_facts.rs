@@ -1,4 +1,5 @@
-//! What a directory says of an account's mail besides its addresses. Most of it are attributes that Exchange has left there.
+//! The mail attributes of an entry other than its addresses. Most of them come from the Exchange
+//! schema.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,57 +10,54 @@ use crate::{
     options::{Field, Options},
 };
 
-/// What an entry says of its mail.
+/// The mail attributes of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailFacts {
-    /// Address books do not show it.
+    /// Whether the entry is hidden from address books.
     pub hidden: bool,
-    /// What kind of mailbox it has.
     pub mailbox: Mailbox,
-    /// Only who has signed on may write to it.
+    /// Whether only authenticated senders may send to the recipient.
     pub inside: bool,
-    /// Only these, and members of these groups, may write to it.
+    /// If set, only these users and the members of these groups may send to the recipient.
     pub only: Option<Vec<Member>>,
-    /// None of these may.
+    /// The users and groups that may not send to the recipient.
     pub never: Vec<Member>,
-    /// Somebody there decided about each message. Here only those people may write: they are in `only`.
+    /// Whether Exchange moderated the recipient's messages. Here only the moderators may send, so
+    /// they are in `allowed_senders`.
     pub moderated: bool,
-    /// Where its mail goes.
     pub forward: Option<ForwardedTo>,
-    /// Whether its own mailbox gets it, too.
+    /// Whether forwarded mail is also delivered to the recipient's own mailbox.
     pub copy: bool,
-    /// Who opens it.
+    /// The users and groups that may open the mailbox.
     pub delegates: Vec<Member>,
-    /// Short name by which people are found, where it is not the login name.
+    /// The Exchange alias by which the recipient can be found, if it differs from the login name.
     pub nickname: String,
-    /// Largest size of the mailbox in bytes.
+    /// The mailbox quota, in bytes.
     pub quota: Option<u64>,
-    /// Largest message that the user may send, in bytes.
+    /// The maximum size of a message that the user may send, in bytes.
     pub largest_message: Option<u64>,
 }
 
-/// Whose mailbox it is.
+/// The Exchange mailbox type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mailbox {
-    /// That of whoever signs on with the account.
+    /// The mailbox of the user who logs in with the account.
     #[default]
     Own,
-    /// Nobody's: several people open it with accounts of their own.
+    /// A mailbox without an owner, which several users open with their own accounts.
     Shared,
-    /// That of somebody with an account in another domain.
+    /// The mailbox of a user whose account is in another domain.
     Linked,
 }
 
-/// Where mail is forwarded to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ForwardedTo {
-    /// Another entry.
+    /// Another directory entry.
     Member(Member),
-    /// An address.
     Address(String),
 }
 
-/// What Exchange keeps in Active Directory, besides what the table of fields names.
+/// The Exchange attributes that are read in addition to those in the mapping table.
 pub(crate) const EXCHANGE: &[&str] = &[
     "legacyExchangeDN",
     "msExchRecipientDisplayType",
@@ -86,17 +84,18 @@ pub(crate) const EXCHANGE: &[&str] = &[
     "submissionContLength",
 ];
 
-/// msExchRecipientTypeDetails of a linked mailbox.
+/// The msExchRecipientTypeDetails value of a linked mailbox.
 const LINKED: i64 = 2;
-/// The same of a mail-enabled user.
+/// The msExchRecipientTypeDetails value of a mail-enabled user.
 const MAIL_USER: i64 = 128;
-/// Longest nickname, in characters.
 const MAX_NICKNAME: usize = 64;
-/// Most senders that a list names. A longer one is told by a group.
+/// The maximum number of senders or delegates in one list. A longer list should be expressed as a
+/// group.
 const MAX_NAMED: usize = 5_000;
 
 impl MailFacts {
-    /// What any directory may say, by the table of fields. `member` reads the name of another entry.
+    /// Reads the attributes that the mapping table defines for any kind of directory. `member`
+    /// parses a reference to another entry.
     pub(crate) fn of(
         entry: &Entry,
         options: &Options,
@@ -112,7 +111,8 @@ impl MailFacts {
         }
     }
 
-    /// The same, with what Exchange says besides. Its names of entries have their keys with them.
+    /// Reads the attributes of the mapping table and those of Exchange. References in extended DN
+    /// form carry the key of their target.
     pub(crate) fn of_exchange(entry: &Entry, options: &Options, is_group: bool) -> Self {
         let facts = Self::of(entry, options, named);
         if !options.knows_mail_facts() {
@@ -126,7 +126,7 @@ impl MailFacts {
         let is_of_exchange = !entry.text("legacyexchangedn").is_empty()
             || !entry.text("msexchrecipientdisplaytype").is_empty();
         let inside = match entry.text("msexchrequireauthtosendto") {
-            // lists that Exchange makes are for inside senders unless somebody has opened them
+            // Exchange distribution groups require authenticated senders by default.
             "" => is_group && is_of_exchange,
             _ => yes("msexchrequireauthtosendto"),
         };
@@ -135,10 +135,10 @@ impl MailFacts {
             .then(|| all(&named_senders));
         let moderated = yes("msexchenablemoderation");
         if moderated {
-            // without them the messages would have waited for ever
+            // Without a moderator, messages would have been held indefinitely.
             let by: &[&str] = match entry.bytes("msexchmoderatedbylink") {
                 Some(_) => &["msexchmoderatedbylink"],
-                // the owner decides
+                // The owners act as moderators.
                 None => &["managedby", "msexchcomanagedbylink"],
             };
             let mut may = all(by);
@@ -172,7 +172,8 @@ impl MailFacts {
     }
 }
 
-/// An entry by its key, where its name has the extended form. Those of senders never have it (MS-ADTS §3.1.1.3.4.1.5).
+/// Parses a reference by key if the DN is in extended form, and by DN otherwise. Sender lists never
+/// use the extended form (MS-ADTS §3.1.1.3.4.1.5).
 fn named(text: &str) -> Option<Member> {
     match crate::ad::split_extended_dn(text) {
         (Some(guid), _) => Some(Member::Key(guid.to_vec())),
@@ -181,7 +182,7 @@ fn named(text: &str) -> Option<Member> {
 }
 
 impl MailFacts {
-    /// Whether it names somebody by anything but a key.
+    /// Returns whether any entry is referenced by something other than its key.
     pub(crate) fn has_names(&self) -> bool {
         let forward = match &self.forward {
             Some(ForwardedTo::Member(member)) => Some(member),
@@ -193,7 +194,6 @@ impl MailFacts {
     }
 }
 
-/// An entry by its distinguished name.
 pub(crate) fn by_name(text: &str) -> Option<Member> {
     dn::normal(text).map(Member::Dn)
 }
@@ -203,7 +203,8 @@ fn forward(entry: &Entry) -> Option<ForwardedTo> {
         return Some(ForwardedTo::Member(member));
     }
     let address = match entry.text("msexchgenericforwardingaddress") {
-        // somebody with an account here and a mailbox elsewhere; that of a mailbox in the cloud would lead there
+        // A mail-enabled user has an account here and an external mailbox. The targetAddress of
+        // other types is ignored, because that of a cloud mailbox would send mail to the cloud.
         "" if entry.number("msexchrecipienttypedetails") == Some(MAIL_USER) => {
             entry.text("targetaddress")
         }
@@ -217,16 +218,15 @@ fn forward(entry: &Entry) -> Option<ForwardedTo> {
     address.contains('@').then(|| ForwardedTo::Address(address.trim().to_owned()))
 }
 
-/// A limit in kilobytes, in bytes. Exchange writes -1 or the largest number for none.
+/// Converts a limit in kilobytes to bytes. Exchange uses -1 or the maximum integer for unlimited.
 fn kilobytes(entry: &Entry, name: &str) -> Option<u64> {
     let number = entry.number(name).filter(|number| (1..i64::from(i32::MAX)).contains(number))?;
     u64::try_from(number).ok()?.checked_mul(1_024)
 }
 
-/// Something that a preview counts: what it is, and whether an entry is like that.
+/// A label and a predicate for entries that a preview counts.
 type Counted = (&'static str, fn(&MailFacts) -> bool);
 
-/// Things that a preview counts.
 pub(crate) const COUNTED: &[Counted] = &[
     ("hidden from the address book", |facts| facts.hidden),
     ("shared mailboxes", |facts| facts.mailbox == Mailbox::Shared),
@@ -290,7 +290,7 @@ mod tests {
                 &[("dLMemSubmitPerms", "CN=x")],
                 MailFacts { only: only(&[Member::Dn("cn=x".into())]), ..nothing.clone() },
             ),
-            // a sender who cannot be known does not open the list to all
+            // An unresolvable sender does not open the group to everyone.
             (true, &[("authOrig", "nobody")], MailFacts { only: only(&[]), ..nothing.clone() }),
             (
                 true,

@@ -1,4 +1,4 @@
-//! What an entry of a directory is for Posthouse, whatever kind of directory it comes from.
+//! The representation of a directory entry that is independent of the kind of directory.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +8,22 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::mail_facts::{ForwardedTo, MailFacts, Mailbox};
 
-/// One entry of the directory. [`Head`] reads its first fields.
+/// A mapped directory entry. [`EntryHeader`] decodes its leading fields, so their order matters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MappedEntry {
-    /// What the entry is known by for ever: objectGUID, apple-generateduid, entryUUID, as bytes.
+    /// The entry's immutable identifier as bytes: objectGUID, apple-generateduid or entryUUID.
     pub key: Vec<u8>,
-    /// Distinguished name.
     pub dn: String,
-    /// What it is.
     pub kind: MappedKind,
-    /// How it is shown.
     pub display_name: String,
-    /// Addresses, the one to show first.
+    /// The email addresses, primary first.
     pub addresses: Vec<String>,
     /// The kind of each address that has an `SMTP:` or `smtp:` prefix. All other addresses are [`AddressKind::Plain`].
     pub proxy_addresses: BTreeMap<String, AddressKind>,
-    /// What else the directory says of its mail.
     pub mail: MailFacts,
-    /// When it was changed last, as the controller says.
+    /// The time of the last change, according to the server.
     pub changed: Option<Timestamp>,
-    /// All keys that it shows, where a directory has several.
+    /// All keys of the entry, if the directory has several key attributes.
     pub keys: Vec<Vec<u8>>,
 }
 
@@ -43,100 +39,94 @@ pub enum AddressKind {
     Primary,
 }
 
-/// What an entry is told by, read from the packed form of a [`MappedEntry`] without taking all of it out.
+/// The identifying fields of a [`MappedEntry`], borrowed from its serialised form without decoding
+/// the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub struct Head<'a> {
-    /// [`MappedEntry::key`].
     pub key: &'a [u8],
-    /// [`MappedEntry::dn`].
     pub dn: &'a str,
-    /// Its kind.
     pub kind: HeadKind<'a>,
 }
 
-/// The variants of [`MappedKind`] with the first text of each.
+/// The variants of [`MappedKind`], each with its first string field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum HeadKind<'a> {
-    /// [`Users::account_name`].
+    /// [`MappedUser::account_name`].
     User(&'a str),
-    /// Name of the group.
+    /// The name of the group.
     Group(&'a str),
-    /// Given name.
+    /// The given name.
     Contact(&'a str),
-    /// Name of the resource.
+    /// The name of the resource.
     Resource(&'a str),
 }
 
-/// What an entry is.
+/// The type of an entry, with its type-specific data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MappedKind {
-    /// A user.
     User(Users),
     /// A group, with its direct members.
     Group {
-        /// Its name.
         name: String,
-        /// Who is in it.
         members: Vec<Member>,
     },
-    /// Somebody elsewhere.
+    /// An external contact.
     Contact(Person),
-    /// A room or a thing.
+    /// A room or equipment resource.
     Resource {
-        /// Its name.
         name: String,
-        /// What the directory says of it; without managers.
+        /// The details from the directory, which do not include managers.
         info: ResourceInfo,
-        /// Whether the directory says that nobody may sign on with it. Those of Exchange are all like that.
+        /// Whether the account is disabled in the directory. All Exchange resources are.
         disabled: bool,
     },
 }
 
-/// How a directory names a member of a group.
+/// A reference to another entry, such as a group member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Member {
-    /// By what it is known by for ever.
+    /// The entry's immutable key.
     Key(Vec<u8>),
-    /// By its distinguished name, in the form of [`crate::dn::normal`].
+    /// The entry's DN, normalised by [`crate::dn::normalize`].
     Dn(String),
-    /// A user by the login name, lower case.
+    /// A user's login name, in lower case.
     Login(String),
 }
 
-/// What is known of a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Users {
-    /// sAMAccountName or uid, in lower case. First, for [`HeadKind`].
+    /// The sAMAccountName or uid, in lower case. It must be the first field, for
+    /// [`EntryHeaderKind`].
     pub account_name: String,
-    /// userPrincipalName in lower case; empty if there is none.
+    /// The userPrincipalName in lower case, or an empty string.
     pub principal_name: String,
-    /// Kerberos principals that the entry names; those of other realms are not believed.
+    /// The Kerberos principals that the entry lists. Those of other realms are ignored.
     pub principals: Vec<String>,
-    /// Further names to sign on with, lower case, without a domain.
+    /// Additional login names, in lower case and without a domain.
     pub further_names: Vec<String>,
-    /// Whether the directory says that nobody may sign on with it.
+    /// Whether the account is disabled in the directory.
     pub disabled: bool,
-    /// When it expires.
     pub expires: Option<Timestamp>,
-    /// Person, without photo.
+    /// The address book fields, without the photo.
     pub person: Person,
     /// The `objectSid`, which only Active Directory provides.
     pub sid: Option<Sid>,
 }
 
-/// Why an entry is not mapped.
+/// The reason why an entry is skipped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Skipped {
-    /// It has no key; the right to read is missing, or this is another kind of directory.
+    /// The entry has no key, because the bind account may not read it or the directory is of
+    /// another kind.
     #[error("{0} has no {1}")]
     NoKey(String, String),
-    /// A user or group without a name.
+    /// A user or group has no name.
     #[error("{0} has no {1}")]
     NoName(String, String),
-    /// Neither user nor group nor contact.
+    /// The entry is not a user, a group or a contact.
     #[error("{0} is neither user nor group nor contact")]
     OtherKind(String),
-    /// Its key or its distinguished name is longer than so many bytes.
+    /// The key or the DN is longer than this number of bytes.
     #[error("{0}: its key or its name is longer than {1} bytes")]
     TooLong(String, usize),
 }

@@ -1,7 +1,8 @@
-//! How a source is mapped: the table of fields, filters, and who of the directory is wanted.
+//! The mapping of a source: the attribute table, the filters and the selection of accounts.
 //!
-//! [`FIELDS`] and [`CLASSES`] are the one place where defaults are declared; the guide's tables are derived from them.
-//! [`SourceOptions`] is what an administrator changed, kept as a document of [`posthouse_directory::Space::SourceOptions`].
+//! All defaults are declared in [`FIELDS`] and [`CLASSES`], from which the guide's tables are
+//! generated. [`SourceOptions`] holds the administrator's overrides and is stored as a document in
+//! [`posthouse_directory::Space::SourceOptions`].
 
 mod fields;
 mod rules;
@@ -17,112 +18,108 @@ pub(crate) use rules::{EntryRule, expiry, generalized_time, split_form, to_gener
 
 use crate::SourceError;
 
-/// Most attributes of one field.
+/// The maximum number of attributes per field.
 const MAX_ATTRIBUTES: usize = 16;
-/// Longest filter in bytes.
 const MAX_FILTER: usize = 8 * 1024;
-/// Most bases of one source.
+/// The maximum number of search bases per source.
 const MAX_BASES: usize = 64;
-/// Most accounts and groups that are chosen one by one.
+/// The maximum number of individually selected accounts and groups.
 const MAX_CHOSEN: usize = 5_000;
-/// Longest text of a key, a realm or a base in bytes.
+/// The maximum length of a key or a search base, in bytes.
 const MAX_TEXT: usize = 1_024;
-/// Longest time that passwords are kept, as in the setting for all sources.
+/// The maximum lifetime of a cached password, which equals the limit of the global setting.
 const MAX_CACHED_HOURS: u64 = 8_760;
 
-/// What an administrator decided about a source beyond how it is reached.
+/// The administrator's settings for a source, other than its connection settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SourceOptions {
-    /// Attributes by the name of the field ([`FIELDS`]), the first that has a value counts; an empty list: the field stays
-    /// empty. Fields that are missing here have the defaults of the kind.
+    /// The attributes for each field name ([`FIELDS`]). The first attribute with a value is used,
+    /// and an empty list leaves the field empty. Fields that are not listed use the defaults for
+    /// the kind of directory.
     pub attributes: BTreeMap<String, Vec<String>>,
-    /// LDAP filters (RFC 4515) by class ([`CLASSES`]); an empty one: none of the class are mapped. Not for Active Directory.
+    /// The LDAP filter (RFC 4515) for each class ([`CLASSES`]). An empty filter excludes the class.
+    /// It does not apply to Active Directory.
     pub filters: BTreeMap<String, String>,
-    /// Distinguished names below which is searched; empty: the base of the source. Not for Active Directory.
+    /// The search bases. If the list is empty, the source's base is used. It does not apply to
+    /// Active Directory.
     pub bases: Vec<String>,
-    /// Kerberos realm; empty: the directory's domain in upper case.
+    /// The Kerberos realm. If it is empty, the directory's domain in upper case is used.
     pub realm: String,
-    /// Who is mapped.
     pub mode: Mode,
-    /// Keys ([`key_text`]) of the users, groups and other entries that are mapped in the mode [`Mode::Chosen`]; with a group also
-    /// everybody who is in it, directly or through other groups.
+    /// The keys ([`format_key`]) of the entries that are mapped in [`SelectionMode::Chosen`].
+    /// Selecting a group also selects its direct and nested members.
     pub chosen: Vec<String>,
-    /// How users change their passwords here.
     pub password_change: PasswordChange,
-    /// Hours that the last right password of its users counts while it does not answer; 0 is never, `None` as
-    /// [`posthouse_directory::key::CACHED_PASSWORDS_HOURS`] has it for all.
+    /// For how many hours a user's last verified password is accepted while the source is
+    /// unreachable. 0 disables caching, and `None` uses the global setting
+    /// [`posthouse_directory::key::CACHED_PASSWORDS_HOURS`].
     pub cached_passwords_hours: Option<u64>,
 }
 
-/// How users of a source change their passwords here.
+/// The method by which users of a source change their passwords through Posthouse.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PasswordChange {
-    /// As suits the kind: Active Directory by LDAP (by Kerberos where passwords are verified by it), Open Directory by Kerberos, others by
-    /// the extended operation of LDAP.
+    /// The method depends on the kind of directory. Active Directory uses LDAP, or Kerberos if
+    /// passwords are verified through Kerberos. Open Directory uses Kerberos, and other directories
+    /// use the LDAP extended operation.
     #[default]
     Auto,
-    /// By LDAP.
     Ldap,
-    /// At the KDC (RFC 3244).
+    /// The Kerberos change password protocol (RFC 3244).
     Kerberos,
-    /// Not at all.
+    /// Password changes are disabled.
     Never,
 }
 
-/// Who is mapped.
+/// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// Everybody that the filters let through.
+    /// All entries that match the filters.
     #[default]
     All,
-    /// Those that an administrator chose.
+    /// Only the entries that an administrator selected.
     Chosen,
 }
 
-/// Why a mapping table is refused.
+/// The reason why a source's options are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadOptions {
-    /// There is no such field.
     #[error("there is no field {0:?}; the fields are {1}")]
     UnknownField(String, String),
-    /// There is no such class.
     #[error("there is no class of entries {0:?}; the classes are {1}")]
     UnknownClass(String, String),
-    /// An attribute's name or a rule cannot be one.
+    /// An attribute name or a rule is malformed.
     #[error("{field}: {text:?} is not {wanted}")]
     BadAttribute {
-        /// Field.
         field: String,
-        /// What was given.
+        /// The rejected value.
         text: String,
-        /// What is wanted.
         wanted: &'static str,
     },
-    /// Passwords cannot be kept for so long.
+    /// The password cache lifetime exceeds this maximum, in hours.
     #[error("passwords are kept for {0} hours at most")]
     TooLong(u64),
-    /// Without this field nothing can be mapped.
+    /// A required field has no attribute.
     #[error("the field {0} needs an attribute")]
     Needed(&'static str),
-    /// The filter is none.
     #[error("{0:?} is not an LDAP filter; write it as in (department=Sales), brackets in pairs")]
     BadFilter(String),
-    /// A base is no distinguished name.
+    /// A search base is not a valid DN.
     #[error("{0:?} is not a distinguished name")]
     BadBase(String),
-    /// More than there may be.
+    /// A list exceeds its limit.
     #[error("more than {0}")]
     TooMany(String),
-    /// The document is not readable.
+    /// The stored document cannot be parsed.
     #[error("the mapping cannot be read: {0}")]
     Unreadable(String),
 }
 
 impl SourceOptions {
-    /// Checks everything that can be wrong without asking the directory.
+    /// Performs all validation that does not need the directory.
     pub fn check(&self, kind: SourceKind) -> Result<(), BadOptions> {
         for (name, attributes) in &self.attributes {
             let row = fields::row(name).ok_or_else(|| {
@@ -170,7 +167,7 @@ impl SourceOptions {
         Ok(())
     }
 
-    /// The options of a source; the defaults if there are none.
+    /// Loads the options of a source, or returns the defaults if none are stored.
     pub fn of(directory: &Directory, source: SourceId) -> Result<Self, BadOptions> {
         match directory.document(Space::SourceOptions, source.0.as_bytes()) {
             None => Ok(Self::default()),
@@ -180,7 +177,7 @@ impl SourceOptions {
         }
     }
 
-    /// The Kerberos realm of a directory's domain.
+    /// Returns the configured Kerberos realm, or the default for the directory's domain.
     pub fn realm_of(&self, directory_domain: &str) -> String {
         match self.realm.trim() {
             "" => directory_domain.trim_end_matches('.').to_uppercase(),
@@ -188,7 +185,7 @@ impl SourceOptions {
         }
     }
 
-    /// As it is stored.
+    /// Serialises the options for storage.
     pub fn to_document(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -221,7 +218,7 @@ fn check_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), BadOpti
     Ok(())
 }
 
-/// An attribute description without options (RFC 4512 §2.5), or an OID.
+/// Returns whether `text` is an attribute description without options (RFC 4512 §2.5) or an OID.
 fn is_attribute(text: &str) -> bool {
     !text.is_empty()
         && text.len() <= 128
@@ -241,25 +238,26 @@ fn check_filter(filter: &str) -> Result<(), BadOptions> {
     ldap3::parse_filter(filter).map(|_| ()).map_err(|_| bad())
 }
 
-/// [`SourceOptions`] together with the defaults of a kind of directory.
+/// [`SourceOptions`] combined with the defaults for a kind of directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     kind: SourceKind,
     given: SourceOptions,
-    /// The highest level of a field that all nodes know. What is above is not mapped.
+    /// The highest of `LEVELS` that the cluster has reached. Fields that need a higher level are
+    /// not mapped.
     level: u32,
 }
 
-/// Levels that brought fields, the last one first.
+/// The cluster levels that introduced fields, newest first.
 const LEVELS: [u32; 2] = [fields::MAIL_FACTS, 6];
 
 impl Options {
-    /// Puts the defaults of the kind below what an administrator gave.
+    /// Applies the administrator's overrides to the defaults for `kind`.
     pub fn new(kind: SourceKind, given: SourceOptions) -> Self {
         Self { kind, given, level: LEVELS[0] }
     }
 
-    /// Reads what is stored for a source.
+    /// Loads and validates the stored options of a source.
     pub(crate) fn stored(
         directory: &Directory,
         source: SourceId,
@@ -273,7 +271,7 @@ impl Options {
         given.map(|given| Self { kind, given, level }).map_err(SourceError::BadMapping)
     }
 
-    /// The attributes of a field, in their order.
+    /// Returns the attributes of a field, in order of precedence.
     pub fn attributes(&self, field: Field) -> Vec<&str> {
         let row = FIELDS.iter().find(|row| row.field == field);
         let Some(row) = row.filter(|_| field.level() <= self.level) else { return Vec::new() };
@@ -283,12 +281,13 @@ impl Options {
         }
     }
 
-    /// Whether there is a place for [`crate::mail_facts::MailFacts`].
+    /// Returns whether the cluster level allows [`crate::mail_attributes::MailAttributes`] to be
+    /// stored.
     pub(crate) fn knows_mail_facts(&self) -> bool {
         self.level >= fields::MAIL_FACTS
     }
 
-    /// All attributes that the table names, besides photos.
+    /// Returns all attributes in the mapping table, except photos.
     pub(crate) fn requested(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for row in FIELDS {
@@ -305,7 +304,7 @@ impl Options {
         names
     }
 
-    /// The filter of a class; `None`: it is not mapped.
+    /// Returns the filter of a class, or `None` if the class is not mapped.
     pub fn filter(&self, class: Class) -> Option<&str> {
         let row = CLASSES.iter().find(|row| row.class == class)?;
         let filter = match self.given.filters.get(row.name) {
@@ -315,17 +314,17 @@ impl Options {
         (!filter.is_empty()).then_some(filter)
     }
 
-    /// Bases that replace the source's.
+    /// Returns the search bases that override the source's base.
     pub(crate) fn bases(&self) -> &[String] {
         &self.given.bases
     }
 
-    /// The Kerberos realm of a directory's domain.
+    /// Returns the configured Kerberos realm, or the default for the directory's domain.
     pub(crate) fn realm(&self, directory_domain: &str) -> String {
         self.given.realm_of(directory_domain)
     }
 
-    /// Keys of those that are mapped; `None`: everybody is.
+    /// Returns the keys of the selected entries, or `None` if all entries are mapped.
     pub(crate) fn chosen(&self) -> Option<HashSet<Vec<u8>>> {
         (self.given.mode == Mode::Chosen)
             .then(|| self.given.chosen.iter().map(|text| key_bytes(self.kind, text)).collect())
@@ -335,23 +334,25 @@ impl Options {
         check_filter(filter).map_err(|_| SourceError::BadFilter(filter.to_owned()))
     }
 
-    /// Who is mapped is decided one by one: whoever joins a chosen group has not changed himself.
+    /// Returns whether accounts are selected individually. This needs full syncs, because a user's
+    /// entry does not change when the user joins a selected group.
     pub(crate) fn needs_everything(&self) -> bool {
         self.given.mode == Mode::Chosen
     }
 
-    /// What decides who is mapped and how, for the comparison with an earlier reading.
+    /// Returns a string that changes whenever the selection or the mapping does, for comparison
+    /// with an earlier sync.
     pub(crate) fn fingerprint(&self) -> String {
         let given = match self.given == SourceOptions::default() {
             true => String::new(),
             false => self.given.to_document(),
         };
-        // once all nodes know more fields, everybody is read again
+        // Including the level forces a full sync once all nodes support more fields.
         if self.level > 1 { format!("{given} {}", self.level) } else { given }
     }
 }
 
-/// A key as administrators see and write it.
+/// Formats a key as administrators see and enter it.
 pub fn key_text(kind: SourceKind, key: &[u8]) -> String {
     match (<[u8; 16]>::try_from(key), kind) {
         (Ok(bytes), SourceKind::ActiveDirectory) => Uuid::from_bytes_le(bytes).to_string(),
@@ -365,13 +366,14 @@ pub fn key_text(kind: SourceKind, key: &[u8]) -> String {
     }
 }
 
-/// Whether a key is a UUID; all others are text. Keys of these two forms come from different attributes, so that they do not contradict each
-/// other; two texts of different length do.
+/// Returns whether a key is a UUID. All other keys are text. The two forms come from different
+/// attributes, so a UUID and a text key do not contradict each other, whereas two texts of
+/// different length do.
 pub fn is_uuid(key: &[u8]) -> bool {
     key.len() == 16
 }
 
-/// The key that a text stands for: a UUID as its bytes, anything else as lower-case text.
+/// Parses a key: a UUID into its bytes, and anything else into lower-case text.
 pub fn key_bytes(kind: SourceKind, text: &str) -> Vec<u8> {
     let text = text.trim();
     match (Uuid::try_parse(text), kind) {

@@ -1,4 +1,5 @@
-//! Users of a directory, read once to become local ones: later changes there are not followed.
+//! Reads the users of a directory once, to import them as local users. Later changes in the
+//! directory are not synchronised.
 
 use posthouse_directory::{Account, Kind, Person, SourceSpec, State};
 
@@ -9,34 +10,32 @@ use crate::{
     reader::Reader,
 };
 
-/// Most users that are read for this.
 const MAX_PEOPLE: usize = 100_000;
 
-/// Users of a directory.
+/// The users that an import would create.
 #[derive(Clone, Debug, Default)]
 pub struct People {
-    /// Those who may sign on there, by login name.
+    /// The users that are enabled in the directory, sorted by login name.
     pub users: Vec<Candidate>,
-    /// How many may not, and are left out.
+    /// The number of disabled users, which are omitted.
     pub disabled: usize,
-    /// What an administrator should know.
     pub warnings: Vec<String>,
 }
 
-/// Somebody who can become a local user.
+/// A directory user that can be imported as a local user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Candidate {
-    /// Login name.
+    /// The login name.
     pub name: String,
-    /// How it is shown.
     pub display_name: String,
-    /// Addresses in the mail domain.
+    /// The addresses in the mail domain.
     pub addresses: Vec<String>,
-    /// Person, without photo.
+    /// The address book fields, without the photo.
     pub person: Person,
 }
 
-/// Reads the users of a directory as `spec` and `options` describe it, with addresses in `mail_domain`. Writes nothing.
+/// Reads the users of the directory that `spec` and `options` describe, with their addresses in
+/// `mail_domain`. It writes nothing.
 pub async fn people(
     spec: &SourceSpec,
     options: &SourceOptions,

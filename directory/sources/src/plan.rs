@@ -1,4 +1,5 @@
-//! From what a source says to what changes here. Pure: no IO, no clock, no randomness of its own.
+//! Computes the account changes that a sync requires. The planner is pure: it performs no I/O and
+//! has no clock or randomness of its own.
 
 mod mail;
 mod precedence;
@@ -25,138 +26,143 @@ use crate::{
     spool::Spool,
 };
 
-/// See [`State::DISABLED_THERE`].
+/// See [`AccountState::DISABLED_IN_SOURCE`].
 pub const DISABLED_THERE: &str = State::DISABLED_THERE;
-/// See [`State::GONE_THERE`].
+/// See [`AccountState::REMOVED_FROM_SOURCE`].
 pub const GONE_THERE: &str = State::GONE_THERE;
-/// See [`State::NOT_CHOSEN`].
+/// See [`AccountState::NOT_SELECTED`].
 pub const NOT_CHOSEN: &str = State::NOT_CHOSEN;
-/// So many may disappear without a question, whatever the percentage.
+/// This many removals never need confirmation, whatever the percentage threshold.
 pub const FEW_REMOVALS: usize = 5;
-/// Of so many accounts one may be removed without a question if it was looked for by its key, and is really gone.
+/// One in this many accounts may be removed without confirmation if a lookup by key has verified
+/// each deletion.
 const PROVEN_SHARE: usize = 4;
-/// How long one controller may know less than another: replication between sites takes three hours by default.
+/// How long one domain controller may lag behind another. Replication between sites takes three
+/// hours by default.
 pub const REPLICATION: Duration = Duration::from_hours(4);
-/// Difference of clocks that is not looked at.
 const SKEW: Duration = Duration::from_mins(5);
-/// Removals of this time count together: a directory that loses a few people every minute is not believed either.
+/// Removals within this window count together, so that a directory that loses a few accounts every
+/// minute also reaches the threshold.
 pub const REMOVAL_WINDOW: Duration = Duration::from_hours(24);
 
-/// What is decided once for a source.
+/// The per-source parameters of a plan.
 #[derive(Clone, Debug)]
 pub struct Mapping {
-    /// The source.
     pub source: SourceId,
-    /// Mail domain that it is mapped into.
+    /// The mail domain into which the source is mapped.
     pub domain: DomainId,
-    /// Name of the directory's domain.
+    /// The DNS name of the directory's domain.
     pub directory_domain: String,
-    /// Its Kerberos realm.
+    /// The directory's Kerberos realm.
     pub realm: String,
-    /// Its NetBIOS name; empty where there is no such thing.
+    /// The NetBIOS name of the domain. It is empty except for Active Directory.
     pub netbios: String,
-    /// Keys of those that are mapped, with everybody who is in them if they are groups; `None`: all are.
+    /// The keys of the selected entries, where a group includes its members, or `None` if all
+    /// entries are mapped.
     pub chosen: Option<HashSet<Vec<u8>>>,
-    /// Keys that were looked for once more, and that the directory has nowhere: see [`Plan::doubtful`].
+    /// The keys that a second lookup did not find anywhere in the directory; see
+    /// [`SyncPlan::keys_to_verify`].
     pub proven_gone: HashSet<Vec<u8>>,
-    /// Names of all mail domains of ours.
+    /// The names of all hosted mail domains.
     pub mail_domains: BTreeSet<String>,
     /// The main name of the domain for each domain alias.
     pub domain_aliases: HashMap<String, String>,
-    /// Store of new users; `None`: the directory chooses.
+    /// The store for new users, or `None` to let the directory choose.
     pub store: Option<StoreId>,
     /// [`posthouse_directory::SourceSpec::removal_threshold_percent`].
     pub removal_threshold_percent: u8,
-    /// The administrator has agreed to any number of removals, once.
+    /// Whether the administrator has confirmed any number of removals for this sync.
     pub removals_confirmed: bool,
-    /// So long ago, and less than [`REPLICATION`], another controller was read: this one may not know what was heard until then.
+    /// The time since the sync switched from another server, if it is less than
+    /// [`MAX_REPLICATION_LAG`]. The current server may lack changes that were read before the
+    /// switch.
     pub lags: Option<Duration>,
-    /// All nodes have a place for what directories say of mail.
+    /// Whether the cluster level allows mail attributes to be stored.
     pub mail_facts: bool,
-    /// Now.
     pub now: Timestamp,
 }
 
-/// What is known so far.
+/// The current local state of a source's accounts.
 #[derive(Clone, Debug, Default)]
 pub struct Previous {
-    /// All accounts of the source.
     pub accounts: Vec<PersonEntry>,
-    /// What the source has said of their mail, if anything.
+    /// The mail attributes previously synchronised for each account, if any.
     pub said: HashMap<AccountId, FromSource>,
-    /// Addresses that they have besides those of the source: old ones, and those that were added here.
+    /// The addresses of each account that the source does not list: former addresses and those
+    /// added locally.
     pub kept: HashMap<AccountId, Vec<String>>,
-    /// Those of them that could not have all that the source says, and why: one that is disabled for such a problem is the collision's.
+    /// The problems of each account that could not be applied in full. An account that is disabled
+    /// for such a problem was disabled by the collision, not by an administrator.
     pub collided: HashMap<AccountId, Vec<String>>,
 }
 
 impl Previous {
-    /// Whether somebody decided here that the account may not be used: its source changes nothing about that.
+    /// Returns whether the account was disabled by a local decision, which its source cannot
+    /// override.
     fn is_decided(&self, id: AccountId, state: &State) -> bool {
         let problems = self.collided.get(&id).map(Vec::as_slice);
         state.is_decided_here(problems.unwrap_or_default())
     }
 }
 
-/// What was read. An answer that broke off never gets here.
+/// The data that one sync has read. An interrupted response never reaches the planner.
 #[derive(Debug, Default)]
 pub struct Reading {
-    /// Entries that are new or may have changed; all of them after a full reading.
+    /// The entries that are new or may have changed, or all entries after a full sync.
     pub entries: Spool<MappedEntry>,
-    /// These are all entries that there are.
+    /// Whether `entries` contains every entry of the source.
     pub whole: bool,
-    /// Keys of all entries that there are, if they were listed.
+    /// The keys of all existing entries, if they were listed.
     pub present: Option<HashSet<Vec<u8>>>,
-    /// Keys of entries that the directory says were deleted.
+    /// The keys of the entries that the directory reports as deleted.
     pub deleted: Vec<Vec<u8>>,
-    /// Entries that did not change themselves, and were read because the list of all told of them.
+    /// The unchanged entries that were read because the key listing showed a difference.
     pub(crate) unread: Vec<Listed>,
 }
 
-/// Removals that wait for the administrator.
+/// Removals that wait for the administrator's confirmation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Withheld {
-    /// So many are missing.
+    /// The number of missing accounts.
     pub missing: usize,
-    /// Of so many.
+    /// The number of active accounts, including the missing ones.
     pub of: usize,
 }
 
-/// What changes.
+/// The changes that a sync will apply.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// Accounts that are new or differ from what is known, as they should be.
+    /// The desired state of each new or changed account.
     pub changed: Spool<Account>,
-    /// Ids of all accounts that were read.
+    /// The ids of all accounts that were read.
     pub mapped: Vec<AccountId>,
-    /// Ids of those that are new.
+    /// The ids of the new accounts.
     pub new: BTreeSet<AccountId>,
-    /// What changes of their mail.
+    /// The changes to mail attributes.
     pub mail: Vec<MailChange>,
-    /// Keys of entries whose mail names others who are not known here yet.
+    /// The keys of entries whose mail attributes refer to accounts that are not yet known.
     pub incomplete: Vec<Vec<u8>>,
-    /// Accounts to disable, with the cause.
+    /// The accounts to disable, each with the reason.
     pub disables: Vec<(AccountId, String)>,
-    /// Removals that were not believed.
     pub withheld: Option<Withheld>,
-    /// Keys of those, if they are so few that it would be believed if each is looked for in vain.
+    /// The keys of the withheld removals, if they are few enough to be applied once a lookup by key
+    /// has verified each one.
     pub doubtful: Vec<Vec<u8>>,
     /// Accounts that compete for an address with an account of this plan but were not read. The caller must read them and plan
     /// again.
     pub(crate) rivals: Vec<Listed>,
-    /// For the administrator.
     pub warnings: Vec<String>,
 }
 
-/// An entry of a reading, with its place there.
+/// The header of an entry and its index in the [`ReadResult`].
 #[derive(Clone, Copy)]
 struct Found<'a> {
     at: usize,
     head: Head<'a>,
 }
 
-/// Compares what was read with what is known. `fresh` makes ids. Entries are taken out of the reading one by one: of a large
-/// directory there is never more than one copy.
+/// Compares the entries that were read with the known accounts. `new_id` generates account ids.
+/// Entries are decoded one at a time, so that a large directory is never held in memory twice.
 pub fn plan(
     mapping: &Mapping,
     previous: &Previous,
@@ -174,7 +180,7 @@ pub fn plan(
     let members = Members::of(mapping, previous, &reading.entries, &entries);
     let entries = match &mapping.chosen {
         None => entries,
-        // Who has come into a chosen group shows when everything is read.
+        // Only a full sync reveals new members of a selected group.
         Some(_) if !reading.whole => only_mapped(entries, &known),
         Some(chosen) => only_chosen(&reading.entries, entries, chosen, &members),
     };
@@ -199,7 +205,8 @@ pub fn plan(
         if let (Some(user), MappedKind::Resource { disabled, .. }) =
             (before.as_ref().filter(|before| before.user().is_some()), &entry.kind)
         {
-            // the mailbox may hold mail: it stays a user until an administrator removes it
+            // The mailbox may contain mail, so the account stays a user until an administrator
+            // removes it.
             turned.push(head.dn);
             turned_off.extend((*disabled && user.state == State::Enabled).then_some(*id));
             continue;
@@ -268,15 +275,18 @@ pub fn plan(
 }
 
 impl Mapping {
-    /// Whether a change of this time was heard from another controller, so late that this one may not have it.
+    /// Returns whether a change at this time was read from the previous server so recently that the
+    /// current server may not have it yet.
     fn is_news_elsewhere(&self, changed: Timestamp) -> bool {
         let ago = self.now.since(changed);
         self.lags.is_some_and(|since| ago > since) && ago < REPLICATION
     }
 
-    /// Whether this controller shows an account as it was before it was disabled: it has not heard of it yet.
+    /// Returns whether the server shows the account as it was before it was disabled, because the
+    /// change has not yet replicated.
     fn is_older(&self, entry: &MappedEntry, before: &Account) -> bool {
-        // Who vanishes and comes back need not change; whom the directory enables does, whenever we wrote last.
+        // An entry that disappears and returns need not have changed. An entry that the directory
+        // enables always changes, regardless of the last local write.
         let vanished = matches!(&before.state, State::Disabled(cause) if [GONE_THERE, NOT_CHOSEN].contains(&&**cause));
         let may_lag = match vanished {
             true => self.is_news_elsewhere(before.changed),
@@ -288,7 +298,7 @@ impl Mapping {
     }
 }
 
-/// Tells of users of ours that are rooms or things in the directory.
+/// Warns about local users whose directory entries are now rooms or equipment.
 fn warn_of_turned(names: &[&str], plan: &mut Plan) {
     const NAMED: usize = 5;
     if names.is_empty() {
@@ -303,7 +313,7 @@ fn warn_of_turned(names: &[&str], plan: &mut Plan) {
     ));
 }
 
-/// Keys of all entries that there are, if that is known.
+/// Returns the keys of all existing entries, if they are known.
 fn present<'a>(reading: &'a Reading, entries: &[Found<'a>]) -> Option<HashSet<&'a [u8]>> {
     match (&reading.present, reading.whole) {
         (Some(keys), _) => Some(keys.iter().map(Vec::as_slice).collect()),
@@ -312,7 +322,8 @@ fn present<'a>(reading: &'a Reading, entries: &[Found<'a>]) -> Option<HashSet<&'
     }
 }
 
-/// A directory that gives one key to two entries is not believed: the one that is known by it keeps it, else the first.
+/// Drops entries with a duplicate key. The entry whose DN matches the known account keeps the key;
+/// otherwise the first entry does.
 fn each_key_once<'a>(
     entries: &'a Spool<MappedEntry>,
     known: &HashMap<&[u8], &PersonEntry>,
@@ -348,9 +359,12 @@ fn each_key_once<'a>(
     kept
 }
 
-/// Accounts whose entries show no key of the kind that they were known by, with the one that they show: the account for reading sees
-/// another attribute of them. An entry that has such a key, and another one, is somebody else's; so is one whose namesake is still there
-/// or was deleted. Where some are chosen, the choice itself goes by keys, and an administrator has to look.
+/// Returns the accounts whose entries have switched to another kind of key, each with its new key.
+/// This happens when the bind account sees a different key attribute.
+///
+/// An entry belongs to someone else if it has a different key of the account's original kind, or if
+/// the account's own key still exists or was reported as deleted. No accounts are rekeyed in
+/// selective mode, because the selection itself refers to keys and an administrator must review it.
 fn renewed_keys<'a>(
     mapping: &Mapping,
     previous: &'a Previous,
@@ -392,7 +406,7 @@ fn renewed_keys<'a>(
     entries.iter().filter(is_new).filter_map(renewed).collect()
 }
 
-/// Entries of accounts that are mapped already.
+/// Keeps the entries of accounts that are already mapped.
 fn only_mapped<'a>(
     entries: Vec<Found<'a>>,
     known: &HashMap<&[u8], &PersonEntry>,
@@ -403,7 +417,7 @@ fn only_mapped<'a>(
     entries.into_iter().filter(mapped).collect()
 }
 
-/// Entries that were chosen, and everybody who is in chosen groups, however deep.
+/// Keeps the selected entries and all direct and nested members of selected groups.
 fn only_chosen<'a>(
     spool: &Spool<MappedEntry>,
     entries: Vec<Found<'a>>,
@@ -425,12 +439,12 @@ fn only_chosen<'a>(
     entries.into_iter().filter(|entry| wanted.contains(entry.head.key)).collect()
 }
 
-/// The whole entry, if it is a group.
+/// Decodes the full entry if it is a group.
 fn group_at(spool: &Spool<MappedEntry>, entry: &Found<'_>) -> Option<MappedEntry> {
     matches!(entry.head.kind, HeadKind::Group(_)).then(|| spool.get(entry.at)).flatten()
 }
 
-/// Whom groups mean by the names of their members.
+/// Resolves member references by DN or login name to keys.
 struct Members<'a> {
     by_dn: HashMap<String, &'a [u8]>,
     by_login: HashMap<&'a str, &'a [u8]>,
@@ -460,7 +474,8 @@ impl<'a> Members<'a> {
             return members;
         }
         let came: HashSet<&[u8]> = entries.iter().map(|entry| entry.head.key).collect();
-        // who has left may have had the name before somebody who is there
+        // Removed accounts are inserted first, so that an active account that has taken over the
+        // name wins.
         let known = || previous.accounts.iter().map(PersonEntry::view);
         let (gone, there) = (known().filter(is_gone), known().filter(|one| !is_gone(one)));
         for account in gone.chain(there) {
@@ -481,7 +496,6 @@ impl<'a> Members<'a> {
         members
     }
 
-    /// The key of somebody who is named so.
     fn key<'m>(&self, member: &'m Member) -> Option<&'m [u8]>
     where
         'a: 'm,
@@ -493,7 +507,7 @@ impl<'a> Members<'a> {
         }
     }
 
-    /// Keys of a group's members, as far as they are known; each once.
+    /// Returns the distinct keys of the group's members that can be resolved.
     fn keys<'m>(&self, entry: &'m MappedEntry) -> Vec<&'m [u8]>
     where
         'a: 'm,
@@ -507,7 +521,7 @@ impl<'a> Members<'a> {
 }
 
 impl Mapping {
-    /// The login name within one of an account's names to sign on with.
+    /// Strips the source's own domain from a qualified login name.
     fn plain_name<'n>(&self, login: &'n str) -> Option<&'n str> {
         let (before, after) = match login.split_once('\\') {
             Some((before, after)) => (before, after),
@@ -535,12 +549,13 @@ fn first_login<'a>(account: &AccountView<'a>) -> Option<&'a str> {
     account.user()?.login_names.first().copied()
 }
 
-/// Whether the directory does not have it any more, or not for us.
+/// Returns whether the account was deleted from the source or is no longer selected.
 pub(crate) fn is_gone(account: &AccountView<'_>) -> bool {
     matches!(account.state, StateView::Disabled(GONE_THERE | NOT_CHOSEN))
 }
 
-/// Who is gone, and whether that is believed.
+/// Determines which accounts have been removed, and whether to disable them or wait for
+/// confirmation.
 fn removals(
     mapping: &Mapping,
     previous: &Previous,
@@ -549,7 +564,7 @@ fn removals(
     entries: &[Found<'_>],
     plan: &mut Plan,
 ) {
-    // of those who are disabled by a decision nothing is taken away
+    // Accounts that were disabled by a local decision do not count as removals.
     let is_there = |entry: &&PersonEntry| {
         let account = entry.view();
         !is_gone(&account)
@@ -560,11 +575,11 @@ fn removals(
     let came: HashSet<&[u8]> = entries.iter().map(|entry| entry.head.key).collect();
     let deleted: HashSet<&[u8]> = reading.deleted.iter().map(Vec::as_slice).collect();
     let listed = |key: &[u8]| {
-        // Where some are chosen and everything was read, whoever did not come is not among them.
+        // In a full sync in selective mode, any entry that was not retained is no longer selected.
         (mapping.chosen.is_none() || !reading.whole)
             && present.is_some_and(|keys| keys.contains(key))
     };
-    // a controller that lags does not have those who came in the last hours
+    // A lagging server does not yet have the accounts from the last few hours.
     let is_young = |entry: &&PersonEntry| {
         let account = entry.view();
         let known_gone = key_of(&account).is_some_and(|key| deleted.contains(key));
@@ -624,8 +639,9 @@ fn removals(
         missing.iter().map(|account| (account.id(), cause(account).to_owned())).collect();
 }
 
-/// Many are missing and others of their names have come: a directory that was built anew, with new keys, or a wrong attribute for
-/// the key. Until somebody has looked, those others are not made.
+/// Withholds new accounts that have the login names of missing ones. Many such pairs indicate a
+/// rebuilt directory with new keys, or a wrong key attribute, so an administrator must review them
+/// first.
 fn hold_back_namesakes(missing: &[&PersonEntry], plan: &mut Plan) {
     let names: HashSet<&str> =
         missing.iter().filter_map(|account| first_login(&account.view())).collect();
@@ -650,11 +666,12 @@ fn hold_back_namesakes(missing: &[&PersonEntry], plan: &mut Plan) {
     plan.mail.retain(|mail| !namesakes.contains(&mail.account));
 }
 
-/// Login names of the domain, so that nobody gets another's name by way of an attribute that he may write himself.
+/// The owner of each login name in the domain. It prevents users from claiming another user's name
+/// through an attribute that they can edit themselves.
 struct Names<'a>(HashMap<&'a str, &'a [u8]>);
 
 impl<'a> Names<'a> {
-    /// `renewed`: those whose known keys count no more.
+    /// Builds the index. The known keys of the `rekeyed` accounts are ignored.
     fn of(
         mapping: &Mapping,
         previous: &'a Previous,
@@ -681,7 +698,7 @@ impl<'a> Names<'a> {
     }
 }
 
-/// Makes accounts of entries.
+/// Builds accounts from mapped entries.
 struct Wanted<'a> {
     mapping: &'a Mapping,
     ids: &'a HashMap<&'a [u8], AccountId>,
@@ -747,7 +764,8 @@ impl Wanted<'_> {
         }
     }
 
-    /// Addresses in domains of ours; those of contacts are elsewhere.
+    /// Returns the entry's addresses in hosted domains. A contact keeps all its addresses, because
+    /// they are external.
     fn ours(&self, entry: &MappedEntry) -> Vec<String> {
         if matches!(entry.kind, MappedKind::Contact(_)) {
             return entry.addresses.clone();
@@ -764,7 +782,8 @@ impl Wanted<'_> {
             .collect()
     }
 
-    /// Local part of ours: the login name where that can be one, else that of an address of ours which is nobody's login name.
+    /// Chooses the account's local part: the login name if it is valid as one, otherwise the local
+    /// part of a hosted address that is not another user's login name.
     fn mail_name(&self, user: &Users, entry: &MappedEntry) -> String {
         if is_local_part(&user.account_name) {
             return user.account_name.clone();
@@ -794,7 +813,7 @@ impl Wanted<'_> {
         {
             let another = self.people.belongs_to_another(prefix, key);
             if suffix != directory_domain {
-                // An enterprise name that was not canonicalised (RFC 6806 §5).
+                // This is an enterprise principal name that was not canonicalised (RFC 6806 §5).
                 principals.push(format!("{prefix}\\@{suffix}@{realm}"));
                 login_names.push(user.principal_name.clone());
             } else if !another && prefix != name {
@@ -832,7 +851,7 @@ impl Wanted<'_> {
     }
 }
 
-/// As strict as the directory is with names (F10-3); it decides in the end.
+/// Applies the same rules as the cluster's directory (F10-3), which has the final say.
 fn is_local_part(name: &str) -> bool {
     !name.is_empty()
         && name.len() <= 64
@@ -841,14 +860,14 @@ fn is_local_part(name: &str) -> bool {
         && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-+'".contains(&b))
 }
 
-/// Names of groups and contacts, without what addresses and sign-on names are told by.
+/// Removes from a group or contact name the characters that mark addresses and login names.
 fn title(name: &str) -> String {
     let name: String =
         name.chars().filter(|c| !c.is_control() && !matches!(c, '@' | '~' | '\\' | '"')).collect();
     name.trim().to_lowercase()
 }
 
-/// What the directory says.
+/// Returns the account state according to the source.
 fn state(entry: &MappedEntry) -> State {
     match &entry.kind {
         MappedKind::User(user) if user.disabled => {
@@ -863,8 +882,8 @@ fn state(entry: &MappedEntry) -> State {
     }
 }
 
-/// Whether an upsert would change nothing. `kept` are addresses that the account has besides those of the source; photos are compared
-/// elsewhere.
+/// Returns whether an upsert would change nothing. `extra_addresses` are the account's addresses
+/// that the source does not list. Photos are compared separately.
 fn same(before: &Account, wanted: &Account, kept: &[String]) -> bool {
     let addresses = wanted.addresses.iter().all(|a| before.addresses.contains(a))
         && before.addresses.iter().all(|a| wanted.addresses.contains(a) || kept.contains(a))
@@ -894,7 +913,7 @@ fn same(before: &Account, wanted: &Account, kept: &[String]) -> bool {
         && before.state == wanted.state
 }
 
-/// What accounts of this kind are called in messages.
+/// Returns the plural noun that messages use for this kind of account.
 pub(crate) fn plural(kind: &Kind) -> Option<&'static str> {
     match kind {
         Kind::User(_) => Some("users"),

@@ -1,4 +1,4 @@
-//! What would be mapped, before anything is written.
+//! Previews the mapping of a source without writing anything.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -17,89 +17,80 @@ use crate::{
     understood::{Understood, understood},
 };
 
-/// Longest list of a preview.
+/// The maximum length of each list in a preview.
 const MAX_LISTED: usize = 200;
-/// Most values of a field that are shown,
+/// The maximum number of values shown per field.
 const MAX_VALUES: usize = 10;
-/// and the longest of them, in characters.
 const MAX_VALUE: usize = 200;
 
-/// Longest preview.
 const LONGEST: Duration = Duration::from_secs(300);
 
-/// What a source would bring.
+/// A summary of the accounts that a source would provide.
 #[derive(Clone, Debug, Default)]
 pub struct Preview {
-    /// Controller that answered, `host:port`.
+    /// The server that responded, as `host:port`.
     pub controller: String,
-    /// NetBIOS name of the domain.
+    /// The NetBIOS name of the domain.
     pub netbios: String,
-    /// Where it was searched.
+    /// The search base.
     pub base: String,
-    /// How many of each kind: `users`, `groups`, `contacts`.
+    /// The number of accounts of each kind, such as `users`, `groups` and `contacts`.
     pub counts: BTreeMap<&'static str, usize>,
-    /// How many users are disabled in the directory.
+    /// The number of users that are disabled in the directory.
     pub disabled: usize,
-    /// What was understood besides, in numbers.
+    /// Further counts, mostly by mail attribute.
     pub understood: Vec<Understood>,
-    /// The first of them, users first, by name.
+    /// The first entries, sorted by kind (users first) and name.
     pub entries: Vec<PreviewEntry>,
-    /// What an administrator should know.
     pub warnings: Vec<String>,
 }
 
-/// One line of a preview.
+/// One account in a preview.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreviewEntry {
     /// `user`, `group`, `resource` or `contact`.
     pub kind: &'static str,
-    /// Name here.
+    /// The local account name.
     pub name: String,
-    /// How it is shown.
     pub display_name: String,
-    /// Address that would be shown; empty if there is none.
+    /// The primary address, or an empty string.
     pub mail: String,
-    /// Distinguished name.
     pub dn: String,
-    /// What it is known by, as the directory's tools write it.
+    /// The entry's key, formatted as the directory's tools display it.
     pub key: String,
-    /// Whether it is disabled in the directory.
+    /// Whether the account is disabled in the directory.
     pub disabled: bool,
 }
 
-/// One entry: what the directory has, and what the table makes of it.
+/// The attribute values of one entry and the result of mapping them.
 #[derive(Clone, Debug, Default)]
 pub struct EntryPreview {
-    /// Distinguished name.
     pub dn: String,
-    /// The fields of the table with the attributes that are asked for and the values that the entry has.
+    /// Each field of the mapping table, with its attributes and the entry's values.
     pub fields: Vec<FieldPreview>,
-    /// What it would be here; `None`: it is not mapped.
+    /// The resulting account, or `None` if the entry is not mapped.
     pub account: Option<PreviewEntry>,
-    /// Names to sign on with.
     pub login_names: Vec<String>,
-    /// Kerberos principals.
+    /// The Kerberos principals.
     pub principals: Vec<String>,
-    /// All addresses.
     pub addresses: Vec<String>,
-    /// Direct members of a group that would be mapped cannot be told from one entry; so many are listed.
+    /// The number of direct members that a group lists. A single entry does not show which of them
+    /// would be mapped.
     pub members: usize,
-    /// What an administrator should know.
     pub warnings: Vec<String>,
 }
 
-/// A field of an entry.
+/// One mapped field of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldPreview {
-    /// Name of the field.
     pub field: &'static str,
-    /// Attributes and rules of the table.
+    /// The attributes or rules that the mapping table lists for the field.
     pub attributes: Vec<String>,
-    /// Values, the first few, shortened.
+    /// The first few values, truncated.
     pub values: Vec<String>,
 }
 
-/// Reads a source and shows what would be mapped into `mail_domain`. Writes nothing.
+/// Reads a source and shows what would be mapped into `mail_domain`. It writes nothing.
 pub async fn preview(
     spec: &SourceSpec,
     options: &SourceOptions,
@@ -109,8 +100,8 @@ pub async fn preview(
     in_time(spec, read(spec, options, mail_domain, password)).await
 }
 
-/// Reads one entry (login name, address, name or distinguished name) and shows what becomes of it. `None`: nothing of that name
-/// would be mapped.
+/// Reads one entry by login name, address, name or DN, and shows how it would be mapped. Returns
+/// `None` if no matching entry passes the filters.
 pub async fn preview_entry(
     spec: &SourceSpec,
     options: &SourceOptions,
@@ -121,7 +112,7 @@ pub async fn preview_entry(
     in_time(spec, read_entry(spec, options, mail_domain, password, name)).await
 }
 
-/// Somebody waits for it.
+/// Runs an operation with `PREVIEW_TIMEOUT`, because an administrator is waiting for the result.
 pub(crate) async fn in_time<T>(
     spec: &SourceSpec,
     reading: impl Future<Output = Result<T, SourceError>>,
@@ -176,7 +167,7 @@ async fn read_entry(
     Ok(Some(preview))
 }
 
-/// What the entry has for each field.
+/// Returns the entry's values for each field.
 fn fields(entry: &Entry, options: &Options) -> Vec<FieldPreview> {
     let mut fields = Vec::new();
     for row in FIELDS {
@@ -208,7 +199,7 @@ fn shortened(text: &str) -> String {
     plain.take(MAX_VALUE).collect()
 }
 
-/// What would come of these entries alone.
+/// Plans a sync of these entries as if no accounts existed yet.
 pub(crate) fn planned(
     spec: &SourceSpec,
     options: &Options,
@@ -284,7 +275,7 @@ async fn read(
     })
 }
 
-/// Keeps those that are listed.
+/// Keeps only the rows that the preview lists.
 fn only_first(entries: &mut Vec<PreviewEntry>) {
     entries.sort_by(|a, b| (rank(a.kind), &a.name).cmp(&(rank(b.kind), &b.name)));
     entries.truncate(MAX_LISTED);

@@ -1,4 +1,5 @@
-//! One way to read every kind of directory. What a reading returns is complete, or it is an error.
+//! A common interface for reading every kind of directory. Every method returns either a complete
+//! result or an error.
 
 use std::collections::HashSet;
 
@@ -15,35 +16,34 @@ use crate::{
     spool::Spool,
 };
 
-/// Most entries of one source.
+/// The maximum number of entries per source.
 pub(crate) const MAX_ENTRIES: usize = 500_000;
-/// Most members of one group.
+/// The maximum number of members per group.
 pub(crate) const MAX_MEMBERS: usize = 200_000;
 
-/// Keys and photos.
+/// Pairs of entry key and photo.
 pub(crate) type Photos = Vec<(Vec<u8>, Vec<u8>)>;
-/// Keys of entries.
 pub(crate) type Keys = HashSet<Vec<u8>>;
 
-/// An entry of the list of all: by what it is known, and its distinguished name.
+/// The key and DN of an entry, as the key listing returns them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Listed {
     pub(crate) key: Vec<u8>,
     pub(crate) dn: String,
 }
 
-/// Entries of the directory, and those that could not be mapped.
+/// The mapped entries, with warnings about those that were skipped.
 #[derive(Debug, Default)]
 pub(crate) struct Entries {
     pub(crate) mapped: Spool<MappedEntry>,
     pub(crate) warnings: Vec<String>,
 }
 
-/// Most entries that are told of one by one when they cannot be mapped.
+/// The maximum number of skipped entries that are reported individually.
 const MAX_SKIPPED: usize = 100;
 
 impl Entries {
-    /// An entry, or why it is none.
+    /// Adds an entry, or a warning if it could not be mapped.
     pub(crate) fn take(&mut self, entry: Result<MappedEntry, Skipped>) {
         let taken = entry.and_then(|entry| match self.mapped.push(&entry) {
             Ok(()) => Ok(()),
@@ -54,17 +54,17 @@ impl Entries {
         }
     }
 
-    /// Adds those of another search.
+    /// Appends the results of another search.
     pub(crate) fn add(&mut self, other: Self) {
         for entry in other.mapped.drain() {
-            // one that is too large to be packed never got so far
+            // This cannot fail, because the entry has already been packed once.
             let _ = self.mapped.push(&entry);
         }
         self.warnings.extend(other.warnings);
         self.warnings.truncate(MAX_SKIPPED);
     }
 
-    /// An entry that is not mapped.
+    /// Records a warning about a skipped entry.
     fn warn(&mut self, skipped: &Skipped) {
         if self.warnings.len() < MAX_SKIPPED {
             let text = skipped.to_string();
@@ -75,48 +75,50 @@ impl Entries {
     }
 }
 
-/// Longest of these texts in bytes.
 const MAX_WARNING: usize = 1_500;
 
-/// Where a reading begins. The number is the controller's own: an update sequence number, or a time.
+/// The point from which a sync resumes. The number is specific to the server: an update sequence
+/// number or a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// Everything must be read: nothing is known, or it is another database.
+    /// A full sync is needed, because there is no usable watermark or the database is a different
+    /// one.
     Anew,
-    /// What changed after this.
+    /// The changes after this point must be read.
     After(u64),
-    /// Nothing changed after this.
+    /// Nothing has changed after this point.
     Unchanged(u64),
 }
 
-/// How far a search for photos got.
+/// The position in a paged search for photos.
 #[derive(Debug, Default)]
 pub(crate) struct Cursor {
-    /// Which of several searches.
+    /// The index of the current search, if several are needed.
     pub(crate) at: usize,
-    /// Where the next page begins.
+    /// The cookie for the next page.
     pub(crate) cookie: Vec<u8>,
-    /// That was the last page.
+    /// Whether the last page has been read.
     pub(crate) finished: bool,
 }
 
-/// A name by which groups list a member.
+/// The identifiers by which groups may list a member.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberName {
     pub(crate) dn: String,
     pub(crate) key: Vec<u8>,
-    /// Login name of a user; empty for others.
+    /// The login name of a user. It is empty for other entries.
     pub(crate) login: String,
 }
 
-/// A signed-on connection to a controller of a source.
+/// A bound connection to a server of a source.
 pub(crate) enum Reader {
     ActiveDirectory(Box<ad::Reader>),
     Ldap(Box<ldap::Reader>),
 }
 
 impl Reader {
-    /// Connects to the first controller that works; `preferred`, where the last reading ended, is tried before those that are no nearer.
+    /// Connects to the first working server. `preferred`, the server of the previous sync, is tried
+    /// first unless others are nearer.
     pub(crate) async fn open(
         spec: &SourceSpec,
         options: &Options,
@@ -128,7 +130,8 @@ impl Reader {
         Self::open_first(spec, options, password, controllers).await
     }
 
-    /// Connects to another controller than this reader's, by whatever name that is listed again. `None`: there is only the one.
+    /// Connects to a server other than that of `current`. Servers are compared by address, so an
+    /// alias does not count. Returns `None` if there is no other server.
     pub(crate) async fn open_another(
         spec: &SourceSpec,
         options: &Options,
@@ -201,12 +204,12 @@ impl Reader {
         &self.link().controller
     }
 
-    /// Sentences about what is on other servers, which were not asked.
+    /// Returns warnings about the referrals that were not followed.
     pub(crate) fn elsewhere(&self) -> Vec<String> {
         self.link().elsewhere.told()
     }
 
-    /// Where it is searched, for display.
+    /// Returns the search base for display.
     pub(crate) fn base(&self) -> String {
         match self {
             Self::ActiveDirectory(reader) => reader.base().to_owned(),
@@ -214,7 +217,7 @@ impl Reader {
         }
     }
 
-    /// NetBIOS name of the domain; empty where there is no such thing.
+    /// Returns the NetBIOS name of the domain, which is empty except for Active Directory.
     pub(crate) fn netbios(&self) -> &str {
         match self {
             Self::ActiveDirectory(reader) => reader.netbios(),
@@ -222,7 +225,7 @@ impl Reader {
         }
     }
 
-    /// Where a reading begins, by what the last complete one left.
+    /// Determines where the sync resumes, given the watermark of the last completed sync.
     pub(crate) async fn start(&mut self, stored: Option<&[u8]>) -> Result<Start, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.start(stored).await,
@@ -230,7 +233,8 @@ impl Reader {
         }
     }
 
-    /// What to store once all of this reading is written; `None`: the next one begins anew.
+    /// Returns the watermark to store once the whole sync has been written. `None` means that the
+    /// next sync must be a full one.
     pub(crate) fn watermark(&self) -> Option<Vec<u8>> {
         match self {
             Self::ActiveDirectory(reader) => reader.watermark(),
@@ -238,7 +242,6 @@ impl Reader {
         }
     }
 
-    /// All accounts.
     pub(crate) async fn all(&mut self) -> Result<Entries, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.all().await,
@@ -246,7 +249,6 @@ impl Reader {
         }
     }
 
-    /// Accounts that changed.
     pub(crate) async fn changed(&mut self, since: u64) -> Result<Entries, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.changed(since).await,
@@ -254,7 +256,8 @@ impl Reader {
         }
     }
 
-    /// Groups that these accounts are in: a group does not change when a member begins to be mapped.
+    /// Reads the groups that contain these accounts. A group does not change when one of its
+    /// members starts to be mapped.
     pub(crate) async fn groups_of(
         &mut self,
         members: &[MemberName],
@@ -268,7 +271,8 @@ impl Reader {
         }
     }
 
-    /// By what accounts are known here: a directory may have several keys for each.
+    /// Sets the keys of the accounts that are already mapped. A directory may have several keys for
+    /// each entry.
     pub(crate) fn know(&mut self, keys: Keys) {
         match self {
             Self::ActiveDirectory(_) => {}
@@ -276,7 +280,7 @@ impl Reader {
         }
     }
 
-    /// Visits all accounts, with their keys and names only.
+    /// Visits the key and DN of every account.
     pub(crate) async fn list(
         &mut self,
         visit: &mut (dyn FnMut(Listed) + Send),
@@ -287,7 +291,7 @@ impl Reader {
         }
     }
 
-    /// These accounts. Who is no longer there, or does not match the filter any more, is left out.
+    /// Reads the given accounts, omitting those that no longer exist or no longer match the filter.
     pub(crate) async fn some(&mut self, wanted: &[Listed]) -> Result<Entries, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.some(wanted).await,
@@ -295,7 +299,6 @@ impl Reader {
         }
     }
 
-    /// Photos of these accounts.
     pub(crate) async fn photos_of(&mut self, wanted: &[Listed]) -> Result<Photos, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.photos_of(wanted).await,
@@ -303,7 +306,7 @@ impl Reader {
         }
     }
 
-    /// Which of these keys the directory has, wherever and whatever the filter says.
+    /// Returns those of `keys` that exist in the directory, regardless of search base and filter.
     pub(crate) async fn known(&mut self, keys: &[&[u8]]) -> Result<HashSet<Vec<u8>>, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.known(keys).await,
@@ -311,7 +314,8 @@ impl Reader {
         }
     }
 
-    /// Whether the last reading was at another controller, which may have known more than this one.
+    /// Returns whether the previous sync used another server, which may have had newer data than
+    /// this one.
     pub(crate) fn has_changed(&self) -> bool {
         match self {
             Self::ActiveDirectory(reader) => reader.has_changed,
@@ -319,25 +323,26 @@ impl Reader {
         }
     }
 
-    /// Whether this is surely the database that the last reading ended at.
+    /// Returns whether this is certainly the database on which the previous sync ended.
     pub(crate) fn goes_on(&self) -> bool {
         match self {
             Self::ActiveDirectory(reader) => reader.goes_on,
-            // a name may stand for another database
+            // The same host name may refer to a different database.
             Self::Ldap(_) => false,
         }
     }
 
-    /// Keys of what the directory says was deleted.
+    /// Returns the keys of the entries that the directory reports as deleted.
     pub(crate) async fn deleted(&mut self, since: u64) -> Result<Vec<Vec<u8>>, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.deleted(since).await,
-            // The list of keys tells.
+            // The key listing detects deletions.
             Self::Ldap(_) => Ok(Vec::new()),
         }
     }
 
-    /// The first entry of that name (login name, address, name, distinguished name), and what it is here. For a preview.
+    /// Finds the first entry with this login name, address, name or DN, and maps it. Previews use
+    /// this method.
     pub(crate) async fn find(
         &mut self,
         name: &str,
@@ -354,7 +359,8 @@ impl Reader {
         }
     }
 
-    /// A page of photos of accounts that changed (of all without `since`).
+    /// Reads the next page of photos of the accounts that changed after `since`, or of all accounts
+    /// if `since` is `None`.
     pub(crate) async fn photos(
         &mut self,
         since: Option<u64>,

@@ -1,16 +1,18 @@
-//! Many things in few bytes: a large directory is held once and packed, and taken out one by one.
+//! A compact list of serialised items. A large directory is held once in this form and decoded one
+//! entry at a time.
 
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// Bytes of one piece. Pieces are never moved, so that growing needs no second copy, and are given back one by one.
+/// The size of one chunk. Chunks are never reallocated, so growth needs no second copy, and they
+/// can be freed individually.
 const PIECE: usize = 256 << 10;
 
-/// A list in packed form (postcard). Things can be added at its end and taken out in their order.
+/// An append-only list whose items are stored serialised with postcard.
 pub struct Spool<T> {
     pieces: Vec<Vec<u8>>,
-    /// Piece, begin and end of each.
+    /// The chunk index, start offset and end offset of each item.
     places: Vec<(u32, u32, u32)>,
     of: PhantomData<fn() -> T>,
 }
@@ -27,18 +29,16 @@ impl<T> std::fmt::Debug for Spool<T> {
     }
 }
 
-/// Something cannot be packed, or is larger than 4 GiB.
+/// An item cannot be serialised, or is larger than 4 GiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("an entry is too large")]
 pub struct TooLarge;
 
 impl<T> Spool<T> {
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.places.len()
     }
 
-    /// Whether there is nothing.
     pub fn is_empty(&self) -> bool {
         self.places.is_empty()
     }
@@ -48,17 +48,17 @@ impl<T> Spool<T> {
         self.pieces.get(piece as usize)?.get(from as usize..to as usize)
     }
 
-    /// The first fields of one, borrowed.
+    /// Decodes only the leading fields of an item, borrowing from the list.
     pub fn head<'a, H: Deserialize<'a>>(&'a self, at: usize) -> Option<H> {
         postcard::take_from_bytes(self.packed(at)?).ok().map(|(head, _)| head)
     }
 }
 
 impl<T: Serialize> Spool<T> {
-    /// Adds one at the end.
+    /// Appends an item.
     ///
     /// # Errors
-    /// [`TooLarge`]; then it is not added.
+    /// Returns [`TooLargeError`] and leaves the item out if it cannot be stored.
     pub fn push(&mut self, item: &T) -> Result<(), TooLarge> {
         let packed = postcard::to_allocvec(item).map_err(|_| TooLarge)?;
         let fits = |piece: &&mut Vec<u8>| piece.len() + packed.len() <= piece.capacity();
@@ -76,17 +76,16 @@ impl<T: Serialize> Spool<T> {
 }
 
 impl<T: DeserializeOwned> Spool<T> {
-    /// One of them.
     pub fn get(&self, at: usize) -> Option<T> {
         postcard::from_bytes(self.packed(at)?).ok()
     }
 
-    /// All of them, in their order.
+    /// Decodes the items in order.
     pub fn iter(&self) -> impl Iterator<Item = T> {
         (0..self.len()).filter_map(|at| self.get(at))
     }
 
-    /// All of them, in their order; memory is given back on the way.
+    /// Decodes the items in order, freeing each chunk once it is consumed.
     pub fn drain(mut self) -> impl Iterator<Item = T> {
         let mut piece = 0;
         (0..self.len()).filter_map(move |at| {
@@ -101,7 +100,7 @@ impl<T: DeserializeOwned> Spool<T> {
 }
 
 impl<T: Serialize> FromIterator<T> for Spool<T> {
-    /// Leaves out what is too large.
+    /// Skips items that are too large.
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         let mut spool = Self::default();
         for item in items {

@@ -1,4 +1,5 @@
-//! Keeps mapped accounts current: when to read, what to remember between readings, and what to tell.
+//! Keeps mapped accounts up to date: schedules syncs, holds the state between them and reports
+//! their status.
 
 mod apply;
 mod listing;
@@ -19,57 +20,56 @@ use tokio::{task::JoinHandle, time::Instant};
 
 use crate::{SourceError, error::guarded, locate::Controller, plan::Withheld};
 
-/// Decrypts [`SourceSpec::bind_secret`]: `auth`'s vault, which sits above this crate. `None` if it cannot.
+/// Decrypts [`SourceSpec::bind_secret`], or returns `None` on failure. The vault in `auth`, which
+/// depends on this crate, provides the function.
 pub type Unseal = Arc<dyn Fn(&SourceSpec) -> Option<String> + Send + Sync>;
 
-/// Longest pause after failures.
+/// The maximum delay between retries after failures.
 const MAX_BACK_OFF: Duration = Duration::from_secs(300);
-/// Longest reading.
 const MAX_ROUND: Duration = Duration::from_secs(3_600);
-/// Reading everything takes at most this part of the time.
+/// The delay between syncs as a multiple of their duration. It limits the share of time that
+/// repeated full syncs take.
 const READING_SHARE: u32 = 20;
-/// Keys are listed no more often than this,
 const LISTING_EVERY: Duration = Duration::from_secs(10);
-/// and so that listing takes at most this part of the time.
+/// The delay between key listings as a multiple of their duration. It limits the share of time that
+/// listings take.
 const LISTING_SHARE: u32 = 10;
-/// How often it is looked whether something is due.
+/// How often the scheduler checks for due syncs.
 const TICK: Duration = Duration::from_secs(1);
 
-/// What a [`Syncer`] needs to know.
 #[derive(Clone)]
 pub struct SyncerOptions {
-    /// This node: sources are read only where it leads the domain group.
+    /// The id of this node. Only the leader of the domain group synchronises sources.
     pub node: NodeId,
-    /// See there.
     pub unseal: Unseal,
 }
 
-/// How a source is doing, on the node that reads it.
+/// The status of a source on the node that synchronises it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceStatus {
-    /// Whether it is being read now.
+    /// Whether a sync is in progress.
     pub running: bool,
-    /// Controller of the last reading, `host:port`.
+    /// The server of the last sync, as `host:port`.
     pub controller: String,
-    /// End of the last reading that was complete.
+    /// When the last successful sync ended.
     pub last_success: Option<Timestamp>,
-    /// How long it took.
+    /// The duration of that sync.
     pub took: Duration,
-    /// Whether that reading was a full one.
+    /// Whether that sync was a full sync.
     pub full: bool,
-    /// Accounts that it made or changed.
+    /// The number of accounts that it created or changed.
     pub changed: usize,
-    /// Accounts that it disabled because they are gone.
+    /// The number of accounts that it disabled because they were removed.
     pub disabled: usize,
-    /// What is wrong, with the remedy; empty when all is well.
+    /// The current problem and its remedy, or an empty string.
     pub problem: String,
     /// Removals that wait for [`Syncer::confirm_removals`].
     pub withheld: Option<Withheld>,
-    /// Entries that were left out, and the like; the last reading's.
+    /// The warnings of the last sync, for example about skipped entries.
     pub warnings: Vec<String>,
 }
 
-/// What is remembered between the readings of one source. Losing it costs one listing of all keys.
+/// The in-memory state between the syncs of one source. Losing it costs one key listing.
 #[derive(Default)]
 struct Memory {
     controller: Option<Controller>,
@@ -77,55 +77,56 @@ struct Memory {
     full_took: Duration,
     last_listing: Option<Instant>,
     listing_took: Duration,
-    /// Something changed, and the keys were not listed since: who is gone is not known.
+    /// Whether something changed since the last key listing, so that removals may be undetected.
     owes_listing: bool,
-    /// Something changed, and only reading everything tells who is chosen now.
+    /// Whether something changed that requires a full sync to determine the selection.
     owes_whole: bool,
     withheld: Option<Withheld>,
     removals_confirmed: bool,
-    /// When another controller than before was read for the first time.
+    /// When the sync first used a different server than before.
     another_since: Option<Instant>,
     passed: listing::Passed,
-    /// Keys of accounts whose mail names somebody who was not known here.
+    /// The keys of the accounts whose mail attributes refer to unknown accounts.
     incomplete: HashSet<Vec<u8>>,
-    /// Those of them to read again: new accounts have come since.
+    /// The unresolved accounts that must be read again because new accounts have appeared since.
     to_read: HashSet<Vec<u8>>,
-    /// Of the last full reading.
+    /// The warnings of the last full sync.
     warnings: Vec<String>,
     failures: u32,
-    /// Whether the next reading will be a whole one, too: nobody can say what changed.
+    /// Whether every sync must be a full one, because the directory cannot report changes.
     always_whole: bool,
     due: Option<Instant>,
-    /// The source as it was last read, without its progress, and its mapping.
+    /// The source's configuration, without its progress fields, and its mapping at the time of the
+    /// last sync.
     read: Option<(SourceSpec, Option<Arc<str>>)>,
 }
 
 impl Memory {
-    /// How long the keys are not listed yet.
     fn until_listing(&self) -> Duration {
         let pause = LISTING_EVERY.max(self.listing_took * LISTING_SHARE);
         self.last_listing.map_or(Duration::ZERO, |last| pause.saturating_sub(last.elapsed()))
     }
 
-    /// How long not everything is read yet, where that is wanted again and again.
+    /// Returns the time until the next full sync is allowed, for sources that need them repeatedly.
     fn until_whole(&self) -> Duration {
         let pause = self.full_took * READING_SHARE;
         self.last_full.map_or(Duration::ZERO, |last| pause.saturating_sub(last.elapsed()))
     }
 
-    /// How long to wait after a reading that took so long.
+    /// Returns the delay before the next sync, given the duration of the last one.
     fn pause(&self, interval: Duration, took: Duration) -> Duration {
         match self.failures {
-            // A directory that must be read whole each time is read so that it takes a twentieth of the time at most.
+            // A source that always needs full syncs spends at most a twentieth of the time on them.
             0 if self.always_whole => interval.max(took * READING_SHARE),
-            // Somebody may be gone.
+            // Accounts may have been removed, so the listing must not wait for the full interval.
             0 if self.owes_listing => interval.min(self.until_listing().max(TICK)),
             0 => interval,
             failures => (interval * (1 << failures.min(10))).min(MAX_BACK_OFF).max(interval),
         }
     }
 
-    /// Whether it is time, or the source was changed: whoever corrects a password does not want to wait.
+    /// Returns whether the delay has elapsed or the configuration has changed. An administrator who
+    /// corrects a password should not have to wait.
     fn is_due(&self, spec: &SourceSpec, options: &Option<Arc<str>>) -> bool {
         let same = self
             .read
@@ -139,14 +140,13 @@ fn without_progress(spec: &SourceSpec) -> SourceSpec {
     SourceSpec { watermark: None, problem: String::new(), ..spec.clone() }
 }
 
-/// Longest text of what is wrong, in bytes.
 const MAX_PROBLEM: usize = 2_000;
 
 #[derive(Default)]
 struct Slot {
     memory: tokio::sync::Mutex<Memory>,
     status: Mutex<SourceStatus>,
-    /// Whether somebody listens for its changes.
+    /// Whether a change notification task is running for the source.
     listening: AtomicBool,
 }
 
@@ -156,7 +156,8 @@ struct Inner {
     slots: Mutex<HashMap<SourceId, Arc<Slot>>>,
 }
 
-/// Reads all sources again and again, where this node leads. Ends when the last clone is dropped.
+/// Synchronises all sources periodically while this node is the leader. It stops when the last
+/// clone is dropped.
 #[derive(Clone)]
 pub struct Syncer {
     inner: Arc<Inner>,
@@ -172,25 +173,26 @@ impl Drop for Task {
 }
 
 impl Syncer {
-    /// Starts reading.
+    /// Spawns the scheduler.
     pub fn start(directory: Directory, options: SyncerOptions) -> Self {
         let inner = Arc::new(Inner { directory, options, slots: Mutex::default() });
         let task = tokio::spawn(watch(Arc::downgrade(&inner)));
         Self { inner, _task: Arc::new(Task(task)) }
     }
 
-    /// Reads a source now and waits for the end of it. The error is for the administrator and has the remedy.
+    /// Synchronises a source now and waits for the result. The error message is meant for the
+    /// administrator and includes the remedy.
     pub async fn sync_now(&self, source: SourceId) -> Result<SourceStatus, String> {
         let spec = self.spec(source)?;
         let slot = self.inner.slot(source);
         let mut memory = slot.memory.lock().await;
-        // whoever asks wants to see all that is different
+        // A manual sync must detect every difference, so it forces a key listing.
         (memory.last_listing, memory.owes_listing) = (None, true);
         self.inner.round(&spec, &slot, &mut memory).await.map_err(|e| e.explain())?;
         Ok(slot.status.lock().clone())
     }
 
-    /// Agrees once that more accounts than the threshold have left, and reads the source.
+    /// Confirms, for one sync, removals above the threshold, and synchronises the source.
     pub async fn confirm_removals(&self, source: SourceId) -> Result<SourceStatus, String> {
         let spec = self.spec(source)?;
         let slot = self.inner.slot(source);
@@ -200,7 +202,6 @@ impl Syncer {
         Ok(slot.status.lock().clone())
     }
 
-    /// How a source is doing.
     pub fn status(&self, source: SourceId) -> SourceStatus {
         let slot = self.inner.slots.lock().get(&source).cloned();
         slot.map(|slot| slot.status.lock().clone()).unwrap_or_default()
@@ -214,7 +215,7 @@ impl Syncer {
     }
 }
 
-/// Looks every second what is due.
+/// Starts the syncs that are due, checking every `POLL_INTERVAL`.
 async fn watch(inner: std::sync::Weak<Inner>) {
     loop {
         let Some(inner) = inner.upgrade() else { return };
@@ -235,7 +236,7 @@ async fn watch(inner: std::sync::Weak<Inner>) {
 
 fn start_if_due(inner: &Arc<Inner>, spec: Arc<SourceSpec>) {
     let slot = inner.slot(spec.id);
-    // One that is being read is not due.
+    // A source whose sync is in progress holds the lock and is not due.
     let options = inner.options_of(&spec);
     let due = slot.memory.try_lock().is_ok_and(|memory| memory.is_due(&spec, &options));
     if !due {
@@ -245,7 +246,7 @@ fn start_if_due(inner: &Arc<Inner>, spec: Arc<SourceSpec>) {
     tokio::spawn(async move {
         let mut memory = slot.memory.lock().await;
         if memory.is_due(&spec, &options) {
-            // The outcome is in the status, in the directory and in the log.
+            // The result is recorded in the status, in the directory and in the log.
             let _ = inner.round(&spec, &slot, &mut memory).await;
         }
     });
@@ -260,12 +261,13 @@ impl Inner {
         self.directory.sources().into_iter().find(|spec| spec.id == source)
     }
 
-    /// The document of its mapping.
+    /// Returns the stored mapping document of a source.
     fn options_of(&self, spec: &SourceSpec) -> Option<Arc<str>> {
         self.directory.document(Space::SourceOptions, spec.id.0.as_bytes())
     }
 
-    /// Another node reads now, and may leave it to the next to list the keys.
+    /// Forces a key listing when this node next becomes leader, because the current leader may
+    /// leave one outstanding.
     fn forget_listings(&self) {
         for slot in self.slots.lock().values() {
             if let Ok(mut memory) = slot.memory.try_lock() {
@@ -278,7 +280,7 @@ impl Inner {
         self.slots.lock().entry(source).or_default().clone()
     }
 
-    /// One reading with everything around it.
+    /// Runs one sync with a timeout, then updates the schedule, the metrics and the status.
     async fn round(
         self: &Arc<Self>,
         spec: &SourceSpec,
@@ -331,7 +333,7 @@ impl Inner {
         result
     }
 
-    /// Writes down what is wrong, if that is news.
+    /// Stores the source's current problem if it has changed.
     async fn tell(&self, spec: &SourceSpec, mut problem: String) {
         problem.truncate(problem.floor_char_boundary(MAX_PROBLEM));
         if self.spec(spec.id).is_none_or(|present| present.problem == problem) {
@@ -363,7 +365,8 @@ fn too_slow(spec: &SourceSpec) -> SourceError {
 mod tests {
     use super::*;
 
-    /// Whoever is disabled in the directory is out within a minute: also after the first reading, which may take long.
+    /// An account that is disabled in the directory must lose access within a minute, even after a
+    /// long initial sync.
     #[test]
     fn only_a_directory_that_is_always_read_whole_is_read_less_often() {
         for (failures, always_whole, took, pause) in [

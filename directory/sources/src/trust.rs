@@ -1,4 +1,5 @@
-//! Whom to believe that he is the controller: authorities, or exactly the certificates that an administrator has agreed to.
+//! Verifies directory servers, either against CAs or against certificates that an administrator has
+//! pinned.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -16,16 +17,17 @@ use tokio::{net::TcpStream, time::timeout};
 
 use crate::flaw::Flaw;
 
-/// Longest wait for what a controller shows.
+/// The timeout for fetching a server's certificate chain.
 const SHOW_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest answer to StartTLS in bytes.
+/// The maximum size of the StartTLS response, in bytes.
 const MAX_START_TLS: usize = 4_096;
 
-/// TLS that trusts the certificates in `pem`: those of authorities, and servers that show exactly one of them. `None` for an empty
-/// text, which stands for the system's authorities. Verification is always on.
+/// Builds a TLS configuration that trusts the CA certificates in `pem`, and any server that
+/// presents exactly one of the certificates in `pem`. Returns `None` for an empty string, which
+/// selects the system's CAs. Certificates are always verified.
 ///
 /// # Errors
-/// What is wrong with the text.
+/// Returns a message if `pem` is invalid.
 pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
     if pem.trim().is_empty() {
         return Ok(None);
@@ -36,7 +38,7 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
         let certificate = certificate.map_err(|e| e.to_string())?;
         let parsed = x509_parser::parse_x509_certificate(&certificate);
         let (_, parsed) = parsed.map_err(|_| "it holds no certificate".to_owned())?;
-        // A server's own certificate vouches for itself and for no other.
+        // A server certificate is trusted only for itself, never as an issuer.
         if parsed.is_ca() {
             roots.add(certificate.clone()).map_err(|e| e.to_string())?;
         }
@@ -58,19 +60,18 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
     config(provider, verifier).map(Some)
 }
 
-/// The certificates of a source that trusts only these and no authority: each is a controller's own.
+/// Returns the certificates in `pem` if all of them are server certificates and none is a CA.
 pub(crate) fn pinned(pem: &str) -> Option<Vec<CertificateDer<'static>>> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let all = all.ok().filter(|all| !all.is_empty())?;
     (!all.iter().any(is_authority)).then_some(all)
 }
 
-/// Whether it may sign others.
 pub(crate) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())
 }
 
-/// Whether a server that shows this chain would be believed for these authorities alone.
+/// Verifies a server's chain against these CAs only.
 pub(crate) fn vouch(
     authorities: &[CertificateDer<'static>],
     chain: &[CertificateDer<'_>],
@@ -107,7 +108,8 @@ fn config(
     Ok(Arc::new(config))
 }
 
-/// Believes authorities by the rules of the web, and a few certificates as they are: those that a controller has made for itself.
+/// Verifies certificates by the Web PKI rules, and also accepts pinned certificates, such as a
+/// domain controller's self-signed one.
 #[derive(Debug)]
 struct Trust {
     authorities: Option<Arc<WebPkiServerVerifier>>,
@@ -139,7 +141,7 @@ impl ServerCertVerifier for Trust {
             ),
         };
         verified.map_err(|error| match error {
-            // the library does not tell whose certificate has expired
+            // rustls does not report which certificate in the chain has expired.
             rustls::Error::InvalidCertificate(error) => {
                 match Flaw::within(&error, end_entity, intermediates, now) {
                     flaw @ Flaw::AuthorityNotNow(_) => flaw.into_error(),
@@ -175,7 +177,7 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-/// Remembers what a server shows and believes none of it: nothing is ever sent over such a connection.
+/// Records the server's chain and always rejects it, so no data is ever sent over the connection.
 #[derive(Debug)]
 struct Witness {
     provider: Arc<CryptoProvider>,
@@ -219,7 +221,8 @@ impl ServerCertVerifier for Witness {
     }
 }
 
-/// The certificates that a server shows, its own first. The connection ends before anything is said.
+/// Returns the certificate chain that a server presents, leaf first. The handshake is aborted
+/// before any application data is sent.
 pub(crate) async fn shown_by(
     mut stream: TcpStream,
     host: &str,
@@ -244,7 +247,7 @@ pub(crate) async fn shown_by(
     timeout(SHOW_TIMEOUT, look).await.map_err(|_| "no TLS in time".to_owned())?
 }
 
-/// The StartTLS request (RFC 4511 §4.14.1), and any successful answer to it.
+/// Sends the StartTLS request (RFC 4511 §4.14.1) and waits for a successful response.
 async fn ask_for_tls(stream: &mut TcpStream) -> io::Result<()> {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     const NAME: &[u8] = b"1.3.6.1.4.1.1466.20037";
@@ -269,7 +272,7 @@ async fn ask_for_tls(stream: &mut TcpStream) -> io::Result<()> {
     }
     let mut answer = vec![0; length];
     stream.read_exact(&mut answer).await?;
-    // ENUMERATED 0 is the first thing in the ExtendedResponse
+    // The result code, ENUMERATED 0 for success, is the first element of the ExtendedResponse.
     let success = answer.windows(3).any(|w| w == [0x0a, 0x01, 0x00]);
     if success { Ok(()) } else { Err(refused()) }
 }

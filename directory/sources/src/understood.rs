@@ -1,4 +1,4 @@
-//! What was understood of a directory, in numbers, before anything is written.
+//! Counts entries by category and detects address conflicts for a preview.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,19 +10,18 @@ use crate::{
     spool::Spool,
 };
 
-/// Most clashes that are told one by one.
+/// The maximum number of conflicts that are reported individually.
 const MAX_TOLD: usize = 10;
 
-/// Something that was understood, and how many entries are like that.
+/// The number of entries in one category.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Understood {
-    /// What, in a few words.
+    /// A short label for the category.
     pub what: &'static str,
-    /// How many.
     pub count: usize,
 }
 
-/// Numbers, and what two entries both want to have.
+/// Returns the counts, and warnings about addresses that two entries claim.
 pub(crate) fn understood(
     entries: &Spool<MappedEntry>,
     mail_domain: &str,
@@ -69,7 +68,7 @@ fn is_in(address: &str, domain: &str) -> bool {
     address.rsplit_once('@').is_some_and(|(_, host)| host == domain)
 }
 
-/// Users whose login name is an address that somebody else was given.
+/// Describes the users whose login name, taken as an address, belongs to another entry.
 fn names_of_others(
     entries: &Spool<MappedEntry>,
     mail_domain: &str,

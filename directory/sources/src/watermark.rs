@@ -1,4 +1,4 @@
-//! How far a source has been read.
+//! The position up to which a source has been synchronised.
 
 use std::hash::{Hash, Hasher};
 
@@ -7,33 +7,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::options::Options;
 
-/// Form of the watermark; another one means reading everything again.
+/// The format version. An unknown version forces a full sync.
 const VERSION: u8 = 3;
 /// The revision of the mapping rules. Raise it when existing accounts must be read again, for example to store a new attribute.
 const MAPPING_REVISION: u8 = 1;
-/// Other controllers that are remembered.
+/// The maximum number of other servers whose positions are stored.
 const MAX_OTHERS: usize = 8;
 
-/// How far a source has been read, and at which controller: update sequence numbers are counted by each for itself. Of other
-/// directories than Active Directory, `usn` is a modifyTimestamp in milliseconds since 1970.
+/// The position up to which a source has been synchronised, and on which server. Each domain
+/// controller has its own update sequence numbers. For directories other than Active Directory,
+/// `usn` is a modifyTimestamp in milliseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watermark {
     version: u8,
-    /// invocationId of the controller: changes when its database is restored from a backup. Else its name.
+    /// The domain controller's invocationId, which changes when its database is restored from a
+    /// backup. If that is unavailable, it is the server's name.
     pub invocation: Vec<u8>,
-    /// highestCommittedUSN when the reading began.
+    /// The highestCommittedUSN at the start of the sync.
     pub usn: u64,
-    /// What of the source decides who is mapped and how.
+    /// A hash of the settings that determine the selection and the mapping.
     pub scope: u64,
-    /// The same of other controllers (invocation, update sequence number): a reading that goes back to one of them goes on there.
+    /// The invocation id and update sequence number of other servers, so that a sync that returns
+    /// to one of them can resume.
     others: Vec<(Vec<u8>, u64)>,
-    /// Where DirSync goes on, at any controller of the domain; empty: it is not used.
+    /// The DirSync cookie, which is valid on every controller of the domain. It is empty if DirSync
+    /// is not used.
     pub cookie: Vec<u8>,
-    /// objectGUID of the domain that the cookie is for.
+    /// The objectGUID of the domain to which the cookie belongs.
     pub(crate) family: Vec<u8>,
 }
 
-/// The form until DirSync.
+/// Format version 2, which has no DirSync cookie.
 #[derive(Serialize, Deserialize)]
 struct Version2 {
     version: u8,
@@ -43,7 +47,7 @@ struct Version2 {
     others: Vec<(Vec<u8>, u64)>,
 }
 
-/// The form until others were remembered.
+/// Format version 1, which has no positions of other servers.
 #[derive(Serialize, Deserialize)]
 struct Version1 {
     version: u8,
@@ -53,23 +57,21 @@ struct Version1 {
 }
 
 impl Watermark {
-    /// A watermark of now.
     pub fn new(invocation: Vec<u8>, usn: u64, scope: u64) -> Self {
         let (others, cookie, family) = Default::default();
         Self { version: VERSION, invocation, usn, scope, others, cookie, family }
     }
 
-    /// Whether changes are asked for by DirSync.
+    /// Returns whether changes are queried with DirSync.
     pub fn uses_dirsync(&self) -> bool {
         !self.cookie.is_empty()
     }
 
-    /// As it is stored.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_allocvec(self).unwrap_or_default()
     }
 
-    /// `None` if it is of another form.
+    /// Decodes any known format version, or returns `None`.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         if let Ok(mark) = postcard::from_bytes::<Self>(bytes)
             && mark.version == VERSION
@@ -88,7 +90,7 @@ impl Watermark {
         (old.version == 1).then(|| Self::new(old.invocation, old.usn, old.scope))
     }
 
-    /// How far that controller was read.
+    /// Returns the position on the server with this invocation id.
     pub(crate) fn at(&self, invocation: &[u8]) -> Option<u64> {
         if self.invocation == invocation {
             return Some(self.usn);
@@ -96,7 +98,7 @@ impl Watermark {
         self.others.iter().find(|(other, _)| other == invocation).map(|(_, usn)| *usn)
     }
 
-    /// Remembers what was known of other controllers, the last one first.
+    /// Copies the positions of other servers from the previous watermark, most recent first.
     pub(crate) fn remember(&mut self, before: &Self) {
         if before.scope != self.scope {
             return;
@@ -107,9 +109,9 @@ impl Watermark {
     }
 }
 
-/// A number that differs when the source must be read again from the start.
+/// Returns a hash of the settings whose change requires a full sync.
 pub(crate) fn scope_of(spec: &SourceSpec, options: &Options) -> u64 {
-    // FNV-1a: the same on every node and in every release.
+    // FNV-1a gives the same result on every node and in every release.
     struct Fnv(u64);
     impl Hasher for Fnv {
         fn finish(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! An account's addresses as people see them.
+//! Builds the fully qualified addresses of an account.
 
 use super::Index;
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     name,
 };
 
-/// All addresses, the one that is shown first.
+/// Returns all addresses of an account, with the primary address first.
 pub(super) fn spelled(account: &Account, index: &Index) -> Vec<String> {
     let Some(domain) = index.domain(account.domain) else { return Default::default() };
     let mut all: Vec<String> = Vec::new();

@@ -1,7 +1,8 @@
-//! Substring search over names, addresses and telephone numbers of everybody: one buffer of folded text, and for each
-//! three bytes in a row a list of those who have them. The shortest list of a needle's says who must be looked at; where
-//! even that one is long, or the needle is shorter, the buffer is scanned from front to end. 100,000 people are some
-//! 10 MB of text and as much of lists.
+//! A trigram index for substring search over the names, addresses and telephone numbers of all
+//! accounts. It consists of one buffer of folded text and a posting list for each byte trigram. The
+//! shortest posting list of a needle determines the candidates. If even that list is long, or the
+//! needle is shorter than three bytes, the whole buffer is scanned. 100,000 accounts take about 10
+//! MB of text and as much again in lists.
 
 use std::collections::HashMap;
 
@@ -12,15 +13,17 @@ use crate::{
     name::{search_form as normal, telephone_form as telephone},
 };
 
-/// Overwrites what is gone. Never part of UTF-8, so that it never matches.
+/// The byte that overwrites removed text. It never occurs in UTF-8, so it never matches.
 const GONE: u8 = 0xFF;
-/// Lists of accounts by three bytes: as many as 16 bits tell apart, so that a list may have some that do not belong.
+/// The number of posting lists. Trigrams are hashed to 16 bits, so a list can contain false
+/// positives.
 const LISTS: usize = 1 << 16;
-/// The part of everybody above which scanning is faster than looking at those of a list.
+/// A full scan is faster than a posting list that holds more than one in this many entries.
 const DENSE: usize = 8;
-/// How much longer a second list may be: comparing positions takes a tenth of the time of looking at a text.
+/// The maximum length of the second list relative to the first. Comparing positions takes a tenth
+/// of the time of checking a text.
 const LONGER: u32 = 8;
-/// Garbage in bytes that is always put up with.
+/// The number of garbage bytes that is always tolerated before compaction.
 const SLACK: usize = 64 * 1024;
 
 struct Entry {
@@ -29,7 +32,7 @@ struct Entry {
     account: AccountId,
 }
 
-/// The buffer and who is where in it.
+/// The text buffer, the span of each account within it, and the posting lists.
 #[derive(Default)]
 pub(crate) struct Arena {
     text: Vec<u8>,
@@ -39,8 +42,8 @@ pub(crate) struct Arena {
     gone: usize,
 }
 
-/// Positions in [`Arena::entries`], ascending: how far each is from the one before, seven bits a byte, the highest bit set where
-/// more follow.
+/// Ascending positions in [`TrigramIndex::entries`], delta-encoded as varints: seven bits per byte,
+/// with the high bit set if more bytes follow.
 #[derive(Default)]
 struct List {
     steps: Vec<u8>,
@@ -49,7 +52,7 @@ struct List {
 }
 
 impl List {
-    /// Adds a position that is not before the last one.
+    /// Appends a position, which must not be lower than the last one.
     fn add(&mut self, at: u32) {
         if self.count > 0 && at <= self.last {
             return;
@@ -77,7 +80,7 @@ impl List {
     }
 }
 
-/// Positions that are on both lists.
+/// Returns the positions that occur in both lists.
 fn common<'a>(list: &'a List, other: &'a List) -> impl Iterator<Item = usize> + 'a {
     let mut others = other.positions().peekable();
     list.positions().filter(move |at| {
@@ -86,13 +89,14 @@ fn common<'a>(list: &'a List, other: &'a List) -> impl Iterator<Item = usize> + 
     })
 }
 
-/// The list of three bytes.
+/// Returns the index of a trigram's posting list.
 fn list_of(gram: &[u8]) -> usize {
     let number = gram.iter().fold(0_u32, |number, byte| number << 8 | u32::from(*byte));
     (number.wrapping_mul(0x9E37_79B1) >> 16) as usize
 }
 
-/// Notes that the entry `at`, the last one so far, has this text.
+/// Adds the entry `at`, which must be the last so far, to the posting list of each trigram in
+/// `text`.
 fn note(lists: &mut Vec<List>, at: usize, text: &[u8]) {
     let Ok(at) = u32::try_from(at) else { return };
     lists.resize_with(LISTS, List::default);
@@ -102,7 +106,7 @@ fn note(lists: &mut Vec<List>, at: usize, text: &[u8]) {
     }
 }
 
-/// What an account of the domain `host` is found by, one field a line.
+/// Returns the searchable text of an account in the domain `host`, with one field per line.
 pub(crate) fn text(account: &AccountView<'_>, host: &str) -> String {
     let mut fields =
         vec![normal(account.display_name), normal(account.name), normal(account.nickname)];
@@ -134,7 +138,7 @@ impl Arena {
         self.entries.push(Entry { start, end: self.text.len(), account });
     }
 
-    /// Removes an account's text, if it is there.
+    /// Removes an account's text if it is present.
     pub(crate) fn remove(&mut self, account: AccountId) {
         let Some(entry) = self.places.remove(&account).and_then(|at| self.entries.get(at)) else {
             return;
@@ -166,8 +170,9 @@ impl Arena {
         (self.text, self.entries, self.gone) = (text, entries, 0);
     }
 
-    /// Accounts whose text contains one of `any`, each once, and whether these are all: each text is looked for
-    /// until `limit` accounts have it. An empty text is in every account's.
+    /// Returns the accounts whose text contains one of `needles`, without duplicates, and whether
+    /// the result is complete. The search for each needle stops after `limit` matches. An empty
+    /// needle matches every account.
     pub(crate) fn search(&self, any: &[String], limit: usize) -> (Vec<AccountId>, bool) {
         let mut found: Vec<usize> = Vec::new();
         let mut all = true;
@@ -184,7 +189,7 @@ impl Arena {
         (accounts.collect(), all)
     }
 
-    /// How many entries a search for these texts looks at, at most.
+    /// Returns an upper bound on the number of entries that a search for `needles` examines.
     pub(crate) fn effort(&self, any: &[String]) -> usize {
         let of_one = |text: &String| {
             self.rarest(&normal(text)).map_or(self.entries.len(), |(list, _)| list.count as usize)
@@ -192,7 +197,7 @@ impl Arena {
         any.iter().map(of_one).sum()
     }
 
-    /// Looks for one text; whether it looked at everything.
+    /// Searches for one needle, and returns whether the search was exhaustive.
     fn scan(&self, needle: &str, limit: usize, found: &mut Vec<usize>) -> bool {
         let finder = memmem::Finder::new(needle);
         match self.rarest(needle) {
@@ -202,8 +207,8 @@ impl Arena {
         }
     }
 
-    /// The shortest list of a text's, and the next one unless it is so long that reading it costs more than it saves. `None`
-    /// if scanning everything is faster.
+    /// Returns the needle's shortest posting list, and the second shortest unless reading it costs
+    /// more than it saves. Returns `None` if a full scan is faster.
     fn rarest(&self, needle: &str) -> Option<(&List, Option<&List>)> {
         let grams = needle.as_bytes().windows(3);
         let mut lists: Vec<&List> =
@@ -253,7 +258,8 @@ impl Arena {
     }
 }
 
-/// How many entries end at or before `at`. Where many match, the next one is near.
+/// Returns the number of entries that end at or before `at`. It uses exponential search, because
+/// the next match is close when many entries match.
 fn distance(entries: &[Entry], at: usize) -> usize {
     let mut reach = 1;
     while entries.get(reach).is_some_and(|e| e.end <= at) {

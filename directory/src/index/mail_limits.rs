@@ -1,16 +1,16 @@
-//! Who may send to whom.
+//! Enforces the limits that restrict users to mail within their own domain.
 
 use super::Index;
 use crate::{AccountId, Limited, MailLimits, Space, Target};
 
 impl Index {
-    /// What an account has of its own.
+    /// Returns the limits set directly on an account.
     pub(crate) fn own_mail_limits(&self, account: AccountId) -> MailLimits {
         let text = self.document(Space::MailLimits, account.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// What holds for a user: own limits and those of groups, nested ones too.
+    /// Returns a user's effective limits, including those of direct and nested groups.
     pub(crate) fn mail_limits(&self, user: AccountId) -> MailLimits {
         let own = self.own_mail_limits(user);
         let by_group =
@@ -18,7 +18,7 @@ impl Index {
         MailLimits { own_domain_only: own.own_domain_only || by_group(), ..own }
     }
 
-    /// See [`crate::Directory::limit_mail`].
+    /// See [`crate::Directory::apply_mail_limits`].
     pub(crate) fn limit_mail(
         &self,
         sender: Option<AccountId>,
@@ -34,7 +34,8 @@ impl Index {
         targets.retain(|target| {
             let (mailbox, home) = match target {
                 Target::Mailbox(id) => (Some(*id), domain(*id)),
-                // a room, or somebody whose mailbox is still on another server
+                // A remote target in a local domain is a room, or a user whose mailbox is still on
+                // another server.
                 Target::Remote(address) => (None, self.meant_by(address).map(|(home, _)| home)),
             };
             if from.is_some() && home == from {

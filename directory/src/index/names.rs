@@ -1,4 +1,5 @@
-//! Who has a name, without the names: of a large directory they would be a good part of the memory.
+//! Maps names to accounts without storing the names, which would take a significant share of the
+//! memory in a large directory.
 
 use std::{
     collections::HashMap,
@@ -7,7 +8,7 @@ use std::{
 
 use crate::{AccountId, PersonEntry};
 
-/// Accounts in the order of their ids. Mostly it is one, which needs no memory of its own.
+/// A sorted set of account ids. The common case of a single id needs no allocation.
 pub(crate) enum Ids {
     One(AccountId),
     Many(Vec<AccountId>),
@@ -37,7 +38,7 @@ impl Ids {
         }
     }
 
-    /// Whether nobody is left.
+    /// Removes `id`, and returns whether the set is now empty.
     fn remove(&mut self, id: AccountId) -> bool {
         match self {
             Self::One(known) => *known == id,
@@ -49,7 +50,7 @@ impl Ids {
     }
 }
 
-/// Accounts by a key.
+/// A multimap from keys to accounts.
 pub(crate) struct Holders<K>(HashMap<K, Ids>);
 
 impl<K> Default for Holders<K> {
@@ -74,8 +75,8 @@ impl<K: Hash + Eq> Holders<K> {
     }
 }
 
-/// Accounts by names. Each name is known by two numbers of 64 bits, made with secrets of this process: no two names have both
-/// in common, by chance or by intention.
+/// A multimap from names to accounts. A name is represented by two 64-bit hashes with secret
+/// per-process keys, so two names cannot collide in both, by chance or by design.
 #[derive(Default)]
 pub(crate) struct Names {
     seeds: [RandomState; 2],
@@ -95,16 +96,16 @@ impl Names {
         self.holders.remove(&self.key(name), id);
     }
 
-    /// Who has this name.
+    /// Returns the accounts that have this name.
     pub(crate) fn get(&self, name: impl Hash) -> &[AccountId] {
         self.holders.get(&self.key(name))
     }
 }
 
-/// An entry in the order of names.
+/// An entry that is ordered by name.
 pub(crate) struct ByName(pub(crate) PersonEntry);
 
-/// What entries are ordered by, so that a place can be looked for without an entry.
+/// The sort key of an entry, which allows range queries without constructing an entry.
 pub(crate) trait Named {
     fn place(&self) -> (&str, AccountId);
 }

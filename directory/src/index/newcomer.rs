@@ -1,11 +1,12 @@
-//! Whether an account that is not there yet could be made as things stand.
+//! Checks whether a new account could be created in the current state.
 
 use super::Index;
 use crate::{Account, ChangeRefusal, Kind, claim::mail_places, machine::check_account};
 
 impl Index {
-    /// The addresses that the account would get mail by, or why it would be refused: the checks are those of
-    /// [`crate::Change::PutAccount`]. For users and contacts without names to sign on with beside their addresses.
+    /// Returns the addresses that the account would have, or the reason why
+    /// [`crate::Change::PutAccount`] would refuse it. It supports users and contacts that have no
+    /// login names other than their addresses.
     pub(crate) fn check_new(&self, account: &Account) -> Result<Vec<String>, ChangeRefusal> {
         let mut account = account.clone();
         check_account(&mut account, self)?;
@@ -14,7 +15,7 @@ impl Index {
             let host = self.domain(domain).map_or("", |domain| domain.name.as_str());
             let address = format!("{local}@{host}");
             for id in &self.holders(domain, &local).collect::<Vec<_>>() {
-                // groups get mail beside others
+                // Groups can share an address with other accounts.
                 let owner = self.entries.get(id).and_then(|entry| entry.account());
                 if let Some(owner) = owner.filter(|one| !matches!(one.kind, Kind::Group(_))) {
                     let host = self.domain(owner.domain).map_or("", |domain| domain.name.as_str());

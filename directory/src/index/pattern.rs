@@ -1,10 +1,11 @@
-//! Aliases with wildcards, the most specific first.
+//! Wildcard aliases, ordered from most to least specific.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use crate::{AccountId, name};
 
-/// Order of specificity: more fixed characters, then fewer `*`, then more `?`. The catch-all is last.
+/// The sort key for specificity: more literal characters first, then fewer `*`, then more `?`. The
+/// catch-all sorts last.
 type Rank = (Reverse<usize>, usize, Reverse<usize>, String);
 
 fn rank(pattern: &str) -> Rank {
@@ -13,7 +14,7 @@ fn rank(pattern: &str) -> Rank {
     (Reverse(pattern.chars().count() - stars - marks), stars, Reverse(marks), pattern.to_owned())
 }
 
-/// The patterns of one domain.
+/// The wildcard aliases of one domain.
 #[derive(Default)]
 pub(super) struct Patterns(BTreeMap<Rank, Vec<AccountId>>);
 
@@ -34,7 +35,7 @@ impl Patterns {
         }
     }
 
-    /// Patterns that match, the most specific first, with their aliases.
+    /// Returns the matching patterns with their aliases, most specific first.
     pub(super) fn matching(&self, local: &str) -> impl Iterator<Item = (&str, &[AccountId])> {
         self.0
             .iter()

@@ -1,10 +1,12 @@
-//! Where mail for an address goes.
+//! Resolves a recipient address to its delivery targets.
 //!
-//! An alias of exactly the name comes first, then users and groups, then the same with what stands before the sign of subaddresses
-//! (RFC 5233), then the most specific pattern. A name that is met again on the way that led to it ends the way: the mail goes to the
-//! mailbox of the last name on it that has one, so that an alias `anna` to `anna` and `bob` is a copy, and no loop loses mail.
+//! An exact alias takes precedence, followed by users and groups, then the same lookups without the
+//! subaddress detail (RFC 5233), and finally the most specific wildcard alias. If a name recurs on
+//! its own expansion path, the expansion stops and the mail goes to the last name on the path that
+//! has a mailbox. An alias `anna` that expands to `anna` and `bob` therefore delivers a copy to
+//! each, and no loop loses mail.
 //!
-//! Mail for somebody who has left goes where the policy says, see `leaver`.
+//! Mail for leavers is routed according to the leaver policy; see `leaver`.
 
 mod leaver;
 #[cfg(test)]
@@ -21,21 +23,22 @@ use crate::{
     name,
 };
 
-/// Longest way from the address to a target, in aliases and groups.
+/// The maximum nesting depth of aliases and groups.
 const MAX_DEPTH: usize = 32;
-/// Most targets of one address.
+/// The maximum number of targets of one address.
 const MAX_TARGETS: usize = 10_000;
-/// Most steps that are told.
+/// The maximum number of steps that are recorded.
 const MAX_STEPS: usize = 500;
 
 type Name = (DomainId, String);
 
-/// How the mail came here. What was resolved on one way is resolved anew on another: it may lead elsewhere.
+/// The properties of the current expansion path. A name is resolved again under different flags,
+/// because the result can differ.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 struct Way {
-    /// It is forwarded for somebody who has left.
+    /// Whether the path passes through a forward.
     forwarded: bool,
-    /// It must not leave our domains.
+    /// Whether the mail must stay within the local domains.
     inside: bool,
 }
 
@@ -45,28 +48,28 @@ struct Walk<'a> {
     out: Resolution,
     seen: HashSet<Target>,
     path: Vec<Name>,
-    /// Names that are resolved, and whether the mail arrived somewhere.
+    /// The names already resolved, and whether each produced a target.
     done: HashMap<(Way, Name), bool>,
-    /// Groups that were visited, and whether mail for them arrives somewhere.
+    /// The groups already visited, and whether each produced a target.
     groups: HashMap<(Way, AccountId), bool>,
     way: Way,
-    /// What directories forward is not followed: only whose an address is counts.
+    /// Whether forwards defined by a source are ignored, so that only address ownership counts.
     plain: bool,
-    /// Targets found so far, repeated ones too.
+    /// The number of targets found so far, including duplicates.
     arrived: usize,
-    /// Whose forwards are being followed.
+    /// The accounts whose forwards are currently being followed.
     leavers: HashSet<AccountId>,
-    /// Whose forwards were followed, and on which way.
+    /// The accounts whose forwards have been followed, with the flags that applied.
     followed: HashSet<(Way, AccountId)>,
-    /// Forwards in a row.
+    /// The number of consecutive forwards on the current path.
     forwards: usize,
 }
 
 impl Index {
-    /// Where mail for `address` goes at this time, with the steps.
+    /// Resolves `address` at the time `now` and records the steps taken.
     pub(crate) fn resolve(&self, address: &str, now: Timestamp) -> Resolution {
         let mut walk = Walk::new(self, now);
-        // an address without a domain belongs to the primary one, as names without a domain do
+        // An unqualified address belongs to the primary domain, as an unqualified name does.
         let found = match address.rsplit_once('@') {
             Some((local, host)) => self.place_of(local, host),
             None => self.primary().map(|d| Place::Ours(d.id, name::fold(address.trim()))),
@@ -94,13 +97,14 @@ impl Index {
         })
     }
 
-    /// Whether a name is that of a role with something after the sign.
+    /// Returns whether `local` is a subaddress of a role address.
     fn base_of_role(&self, local: &str) -> bool {
         let sign = self.configuration.text(crate::key::SUBADDRESS_SIGN);
         name::bases(local, &sign).any(name::is_role)
     }
 
-    /// The one user whom all mail for a name goes to, if nothing but aliases leads there.
+    /// Returns the single user who receives all mail for a name, provided that the user is reached
+    /// through aliases only.
     pub(super) fn follow_aliases(
         &self,
         domain: DomainId,
@@ -151,7 +155,7 @@ impl<'a> Walk<'a> {
         format!("{local}@{host}")
     }
 
-    /// Adds a target; false once there are too many.
+    /// Adds a target. Returns false once the target limit is exceeded.
     fn add(&mut self, target: Target) -> bool {
         if self.out.targets.len() >= MAX_TARGETS && !self.seen.contains(&target) {
             self.out.limit = Some(format!("more than {MAX_TARGETS} targets"));
@@ -251,7 +255,8 @@ impl<'a> Walk<'a> {
         self.done.insert((self.way, name), self.arrived > before);
     }
 
-    /// The way came back to itself or is too long: its last name with a mailbox or group gets the mail.
+    /// Handles a path that loops or is too deep by delivering to the last name on it that has a
+    /// mailbox or is a group.
     fn end_of_loop(&mut self) {
         for name in self.path.clone().into_iter().rev() {
             if self.deliver(&name) {
@@ -260,7 +265,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Delivers to users, groups and contacts of exactly this name; false if there are none.
+    /// Delivers to the users, groups and contacts that have exactly this address. Returns false if
+    /// there are none.
     fn deliver(&mut self, name: &Name) -> bool {
         let index: &'a Index = self.index;
         let mut holders = index.holders(name.0, &name.1).peekable();
@@ -307,7 +313,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Whether a group's members are yet to be visited. Those of one that was visited have the mail, if it has any.
+    /// Marks a group as visited, and returns whether its members still need to be expanded. A
+    /// repeat visit counts as a delivery if the first visit produced a target.
     fn enter(&mut self, group: AccountId) -> bool {
         let known = self.groups.get(&(self.way, group)).copied();
         self.arrived += usize::from(known == Some(true));
@@ -341,7 +348,7 @@ impl<'a> Walk<'a> {
         let index: &'a Index = self.index;
         for account in members.filter_map(|id| index.view(id)) {
             let fits = match &account.kind {
-                // not told one by one: groups are large
+                // Individual users are not traced, because groups can be large.
                 KindView::User(_) => self.user(&account),
                 KindView::Contact(_) | KindView::Group(_) | KindView::Resource(_) => {
                     self.deliver_to(account.name, &account, depth);
@@ -355,7 +362,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Somebody reads the mail of [`name::is_role`], also where nobody thought of it.
+    /// Delivers to the administrators, so that mail for a role address ([`name::is_role`]) is read
+    /// even if no recipient is configured.
     fn administrators(&mut self, domain: DomainId, local: &str) {
         let address = self.spelled(domain, local);
         self.tell(&address, "no alias and no user: the administrators".into());

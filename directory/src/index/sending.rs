@@ -1,4 +1,4 @@
-//! Whose address somebody may send from.
+//! Decides which addresses a user may send as.
 
 use posthouse_cluster::Timestamp;
 
@@ -8,13 +8,14 @@ use crate::{
 };
 
 impl Index {
-    /// Who may send as a group.
+    /// Returns the Send As permission of a group.
     pub(crate) fn send_as(&self, group: AccountId) -> SendAs {
         let text = self.document(Space::SendAs, group.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// The name that mail for this one is for: itself if somebody has it, else what stands before the sign.
+    /// Returns `local` if it is a known address, and otherwise its longest known base without the
+    /// subaddress detail.
     fn meant<'a>(&self, domain: DomainId, local: &'a str) -> &'a str {
         match self.is_known(domain, local) {
             true => local,
@@ -22,13 +23,14 @@ impl Index {
         }
     }
 
-    /// The longest part of a name before a sign that somebody has as name or address. Patterns do not count.
+    /// Returns the longest prefix before a subaddress separator that is a known name or address.
+    /// Wildcard aliases do not count.
     pub(super) fn base_of<'a>(&self, domain: DomainId, local: &'a str) -> Option<&'a str> {
         let sign = self.configuration.text(crate::key::SUBADDRESS_SIGN);
         name::bases(local, &sign).find(|base| self.is_known(domain, base))
     }
 
-    /// The addresses that an address is a subaddress of.
+    /// Returns the addresses of which `address` is a subaddress.
     pub(crate) fn bases_of(&self, address: &str) -> Vec<String> {
         let Some((local, host)) = name::split(address) else { return Vec::new() };
         let sign = self.configuration.text(crate::key::SUBADDRESS_SIGN);
@@ -41,7 +43,8 @@ impl Index {
             || aliases.iter().any(|id| self.enabled_alias(*id).is_some())
     }
 
-    /// Domain and name that an address of ours is for.
+    /// Returns the domain and the effective local part of a local address, after subaddress
+    /// handling.
     pub(super) fn meant_by(&self, address: &str) -> Option<(DomainId, String)> {
         let (local, host) = name::split(address)?;
         let domain = self.domain_named(&host)?;
@@ -90,7 +93,8 @@ impl Index {
         self.groups_with(user, domain, &name).first().map(|group| group.name.to_owned())
     }
 
-    /// Groups with this name as their address that the user is in; none if it is somebody's own address too.
+    /// Returns the groups that have this address and contain `user`. The result is empty if an
+    /// account other than a group also has the address.
     fn groups_with(&self, user: AccountId, domain: DomainId, name: &str) -> Vec<AccountView<'_>> {
         let holders = self.holders(domain, name).filter_map(|id| self.view(id));
         let mut holders: Vec<_> = holders.collect();
@@ -102,8 +106,9 @@ impl Index {
         holders
     }
 
-    /// The user to whom all mail of an alias of exactly this name goes by aliases alone: neither by a group, which may have others
-    /// tomorrow, nor because somebody has left.
+    /// Returns the user who receives all mail for an exact alias through aliases alone. A path
+    /// through a group does not count, because its members can change, and neither does a leaver's
+    /// forward.
     fn only_one_behind(&self, domain: DomainId, name: &str, now: Timestamp) -> Option<AccountId> {
         self.aliases.get((domain, name)).iter().find_map(|id| self.enabled_alias(*id))?;
         self.follow_aliases(domain, name, now)
@@ -126,7 +131,8 @@ mod tests {
         lab.live.index.read().may_send_as(id(user), address, NOW)
     }
 
-    /// Anna, Bob and Carl; Anna and Bob are in `team`, by which Carl gets mail as `carl` too.
+    /// Creates Anna, Bob and Carl. Anna and Bob are in `team`, which is nested in a group that
+    /// shares the address `carl` with Carl.
     fn lab() -> Lab {
         let mut lab = Lab::new();
         lab.ok(Change::SetLevel(7));
@@ -206,12 +212,12 @@ mod tests {
         for (user, address, want) in [
             (10, "anna+shop@example.test", true),
             (11, "anna+shop@example.test", false),
-            (10, "anna+news@example.test", false), // somebody else has exactly this one
+            (10, "anna+news@example.test", false), // This exact address belongs to another account.
             (10, "sales@example.test", true),
             (10, "sales+x@example.org", true),
             (11, "sales@example.test", false),
             (10, "both@example.test", false),
-            (11, "x1@example.test", false), // a pattern stands for too many
+            (11, "x1@example.test", false), // A wildcard alias covers too many addresses.
             (11, "abuse@example.test", false),
             (10, "team@example.test", false),
             (10, "crew@example.test", false),
@@ -253,7 +259,7 @@ mod tests {
             (10, "team+x@example.org", true),
             (12, "team@example.test", false),
             (11, "outer@example.test", true),
-            (11, "carl@example.test", false), // a group's, and Carl's own
+            (11, "carl@example.test", false), // The address belongs to a group, but also to Carl.
             (10, "crew@example.test", false),
         ] {
             assert_eq!(may(&lab, user, address), want, "{user} {address}");

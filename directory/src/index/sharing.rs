@@ -1,4 +1,5 @@
-//! What is open to somebody, and for whom he acts: looked up from his side, so that it costs what he has, not what all have.
+//! Indexes shares and delegations by grantee, so that the cost of a lookup depends on the user's
+//! own grants rather than on all grants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +15,16 @@ use crate::{
 const FIRST: AccountId = AccountId(Uuid::nil());
 const LAST: AccountId = AccountId(Uuid::max());
 
-/// Documents and accounts by who gains something from them.
+/// Shares, delegations and resource managers, keyed by grantee.
 #[derive(Default)]
 pub(super) struct Sharing {
-    /// Who, owner, folder.
+    /// Keyed by grantee, owner and folder.
     shares: BTreeMap<(AccountId, AccountId, u64), Access>,
-    /// Who, owner.
+    /// Locally configured pairs of delegate and owner.
     deputies: BTreeSet<(AccountId, AccountId)>,
-    /// The same as sources say it.
+    /// Pairs of delegate and owner that a source defines.
     delegates: BTreeSet<(AccountId, AccountId)>,
-    /// Who looks after it, room.
+    /// Pairs of manager and resource.
     managers: BTreeSet<(AccountId, AccountId)>,
     pub(super) rooms: BTreeSet<AccountId>,
 }
@@ -69,7 +70,7 @@ impl Sharing {
 }
 
 impl Index {
-    /// A user and his groups.
+    /// Returns the user and the user's groups.
     pub(crate) fn selves(&self, user: AccountId) -> BTreeSet<AccountId> {
         let mut all = self.groups(user);
         all.insert(user);
@@ -80,7 +81,8 @@ impl Index {
         self.view(account).is_some_and(|view| view.state == StateView::Disabled(State::SHARED))
     }
 
-    /// See [`crate::Directory::shared_with`]; with `only`, of that mailbox.
+    /// See [`crate::Directory::shared_with`]. If `only` is set, the result is limited to that
+    /// mailbox.
     pub(crate) fn opened(&self, user: AccountId, only: Option<AccountId>) -> Vec<Opened> {
         let Some(domain) = self.view(user).map(|view| view.domain) else { return Vec::new() };
         let (selves, sharing) = (self.selves(user), &self.sharing);
@@ -119,14 +121,15 @@ impl Index {
         found.into_values().collect()
     }
 
-    /// See [`crate::Directory::deputies`].
+    /// Returns the existing users and groups that are configured locally as delegates of `owner`.
     pub(crate) fn deputies(&self, owner: AccountId) -> Vec<AccountId> {
         let all = self.documents(Space::Deputy, owner.0.as_bytes()).into_iter();
         let all = all.filter_map(|(key, _)| Some(Deputy::read(&key)?.who));
         all.filter(|who| self.entry(*who).is_some()).collect()
     }
 
-    /// See [`crate::Directory::delegates`]. The deputies of a person do not open his mailbox.
+    /// See [`crate::Directory::shared_mailbox_members`]. The delegates of a person cannot open that
+    /// person's mailbox.
     pub(crate) fn members(&self, account: AccountId) -> Vec<AccountId> {
         let mut all = self.said(account).map(|said| said.delegates.clone()).unwrap_or_default();
         if self.is_shared_mailbox(account) {
@@ -135,7 +138,7 @@ impl Index {
         all
     }
 
-    /// See [`crate::Directory::acts_for`]. Nobody acts for who has left.
+    /// See [`crate::Directory::acts_for`]. Nobody may act on behalf of a leaver.
     pub(crate) fn acts_for(&self, user: AccountId, owner: AccountId, now: Timestamp) -> bool {
         let Sharing { deputies, delegates, managers, .. } = &self.sharing;
         let is_named = |who: &AccountId| {
@@ -146,7 +149,7 @@ impl Index {
             && self.selves(user).iter().any(is_named)
     }
 
-    /// See [`crate::Directory::booking`].
+    /// Returns the resource's booking policy, or the default policy.
     pub(crate) fn booking(&self, room: AccountId) -> Booking {
         let text = self.document(Space::Booking, room.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()

@@ -7,7 +7,7 @@ use crate::{
     testing::{DOMAIN, Lab, NOW, OTHER, account, alias, domain, group, id, user},
 };
 
-/// Users anna, bob, carl; a contact; aliases, patterns and groups of every sort.
+/// Creates the users Anna, Bob and Carl, a contact, and a variety of aliases, wildcards and groups.
 fn lab() -> Lab {
     let mut lab = Lab::new();
     let mut contact = account(13, "Pat Partner", Kind::Contact(Person::default()));
@@ -46,7 +46,7 @@ fn lab() -> Lab {
 fn mail_goes_where_the_facts_of_12_3_say() {
     let lab = lab();
     for (address, want) in [
-        // users: name, addresses, case, domain aliases, other domains
+        // Users: names, addresses, case, domain aliases and other domains.
         ("anna@example.test", &["anna"][..]),
         ("ANNA@Example.TEST", &["anna"]),
         ("\"anna\"@example.org", &["anna"]),
@@ -59,24 +59,24 @@ fn mail_goes_where_the_facts_of_12_3_say() {
         ("X.y@Remote.test", &["X.y@remote.test"]),
         ("not an address", &[]),
         ("@example.test", &[]),
-        // targets of any kind, the same alias twice, chains
+        // Aliases: targets of every kind, duplicate names and chains.
         ("info@example.test", &["Someone@remote.test", "anna"]),
         ("chain1@example.test", &["Pat@remote.test", "anna", "bob"]),
         ("sales@other.test", &["anna", "bob"]),
         ("nowhere@example.test", &[]),
         ("off@example.test", &[]),
-        // wildcards, exact first, the most specific one only
+        // Wildcards: an exact match wins, and otherwise only the most specific pattern applies.
         ("infos@example.test", &["bob"]),
         ("info.desk@example.test", &["bob"]),
-        ("inxo@example.test", &["bob", "carl"]), // carl is a user and a group
+        ("inxo@example.test", &["bob", "carl"]), // `carl` is both a user and a group.
         ("inf@example.test", &[]),
-        // groups: with an address, without one, nested in a circle, contacts as members
+        // Groups: with and without an address, nested in a cycle, and with contacts as members.
         ("team@example.test", &["Pat@remote.test", "anna", "bob"]),
         ("silent@example.test", &[]),
         ("outer@example.test", &["carl"]),
         ("inner@example.test", &["carl"]),
         ("pat@example.test", &["Pat@remote.test"]),
-        // a user and a group of one name, both receive
+        // A user and a group with the same address both receive the mail.
         ("carl@example.test", &["bob", "carl"]),
     ] {
         assert_eq!(lab.targets(address), want, "{address}");
@@ -106,11 +106,11 @@ fn loops_end_in_the_last_mailbox_on_the_way() {
         lab.put(account);
     }
     for (address, want) in [
-        ("anna@example.test", &["anna", "bob"][..]), // a copy
-        ("a@example.test", &[]),                     // nobody has a mailbox
-        ("carl@example.test", &["carl"]),            // d has none, carl has
+        ("anna@example.test", &["anna", "bob"][..]), // The alias adds a copy.
+        ("a@example.test", &[]),                     // No name in the loop has a mailbox.
+        ("carl@example.test", &["carl"]),            // `d` has no mailbox, but `carl` has one.
         ("d@example.test", &["carl"]),
-        ("e@example.test", &["bob"]), // two ways to one place are no loop
+        ("e@example.test", &["bob"]), // Two paths to the same target are not a loop.
         ("wx@example.test", &["bob"]),
         ("self@example.test", &[]),
     ] {
@@ -135,7 +135,7 @@ fn the_catch_all_takes_what_nobody_else_takes() {
     let mut lab = lab();
     lab.put(alias(50, "*", &["carl@example.test"]));
     for (address, want) in [
-        ("whoever@example.test", &["bob", "carl"][..]), // carl is a user and a group
+        ("whoever@example.test", &["bob", "carl"][..]), // `carl` is both a user and a group.
         ("anna@example.test", &["anna"]),
         ("off@example.test", &["bob", "carl"]),
         ("silent@example.test", &["bob", "carl"]),
@@ -244,7 +244,7 @@ fn people_are_found_by_part_of_name_mail_and_phone() {
         ("+49(30)123", true),
         ("01709", true),
         ("bob", false),
-        ("smith\nanna", true), // white space of any kind is a space, and it spans no fields
+        ("smith\nanna", true), // Any whitespace is treated as a space, and a match never spans fields.
         ("nobody", false),
     ] {
         let index = lab.live.index.read();
@@ -257,7 +257,7 @@ fn people_are_found_by_part_of_name_mail_and_phone() {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
-    /// The arena against reading everything, while people come, change and go.
+    /// Compares the trigram index with a full scan while accounts are added, changed and removed.
     #[test]
     fn search_finds_what_a_scan_finds(
         changes in prop::collection::vec((0u128..40, prop::option::of("[a-cA-C ü]{0,60}")), 1..300),

@@ -1,4 +1,4 @@
-//! Who may write to whom.
+//! Enforces the restrictions on who may send mail to an account.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use super::Index;
 use crate::{AccountId, FromSource, Space, Writers};
 
 impl Index {
-    /// What the source of an account says of its mail.
+    /// Returns the mail attributes that the account's source defines.
     pub(crate) fn said(&self, account: AccountId) -> Option<&FromSource> {
         self.from_source.get(&account)
     }
@@ -15,13 +15,13 @@ impl Index {
         &self.from_source
     }
 
-    /// What an administrator decided, if anything.
+    /// Returns the restrictions that an administrator set, if any.
     pub(crate) fn own_writers(&self, account: AccountId) -> Option<Writers> {
         let text = self.document(Space::Writers, account.0.as_bytes())?;
         serde_json::from_str(&text).ok()
     }
 
-    /// Who may write to an account.
+    /// Returns the effective restrictions: the administrator's, or else the source's.
     pub(crate) fn writers(&self, account: AccountId) -> Writers {
         let said = || self.said(account).map(|said| said.writers.clone());
         self.own_writers(account).or_else(said).unwrap_or_default()
@@ -39,7 +39,7 @@ impl Index {
         writers.only.is_none_or(|only| is_among(&only)) && !is_among(&writers.never)
     }
 
-    /// See [`crate::Directory::closed_to`].
+    /// See [`crate::Directory::restricted_recipient`].
     pub(crate) fn closed_to(&self, address: &str, sender: Option<AccountId>) -> Option<AccountId> {
         let (domain, name) = self.meant_by(address)?;
         let aliases = self.aliases.get((domain, name.as_str()));
@@ -78,7 +78,7 @@ mod tests {
         let chiefs = Writers { only: Some(vec![id(21)]), ..Writers::default() };
         let nobody = Writers { only: Some(vec![]), ..Writers::default() };
         let not_bob = Writers { never: vec![id(11)], ..Writers::default() };
-        // by a stranger, Anna, Bob
+        // The expected results are for an unauthenticated sender, Anna and Bob.
         for (writers, closed_to) in [
             (Writers::default(), [false, false, false]),
             (inside.clone(), [true, false, false]),
@@ -94,7 +94,8 @@ mod tests {
         lab.ok(FromSource { writers: inside, ..FromSource::default() }.set(id(20)));
         for (address, want) in [
             ("Staff+x@example.org", true),
-            // who made the alias has decided who may write to it
+            // An alias bypasses the restrictions of its target, because its creator chose to make
+            // it reachable.
             ("everybody@example.test", false),
             ("chiefs@example.test", false),
             ("nobody@example.test", false),
@@ -102,7 +103,7 @@ mod tests {
         ] {
             assert_eq!(closed(&lab, address, None), want, "{address}");
         }
-        // what is decided here counts more than what the directory says
+        // Local restrictions override those of the source.
         lab.ok(Writers::set(id(20), Some(&Writers::default())));
         assert!(!closed(&lab, "staff@example.test", None));
         lab.ok(Writers::set(id(20), None));

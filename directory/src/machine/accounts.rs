@@ -1,4 +1,4 @@
-//! Changes of accounts.
+//! Applies changes to accounts.
 
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::params;
@@ -18,10 +18,11 @@ use crate::{
     name,
 };
 
-/// Agreed level from which on aliases may have signs in their names. Below it they were refused, and are when a log is read again.
+/// The cluster level from which alias names may contain special characters. Below it they are
+/// refused, also when a log is replayed.
 pub(crate) const SIGNS_LEVEL: u32 = 7;
 
-/// Whether it is an alias whose name programs before [`SIGNS_LEVEL`] refuse.
+/// Returns whether the account is an alias whose name is refused below [`MIN_LEVEL_SPECIAL_CHARS`].
 pub(crate) fn has_signs(account: &Account) -> bool {
     matches!(account.kind, Kind::Alias(_)) && name::has_signs(&name::fold(&account.name))
 }
@@ -31,12 +32,12 @@ fn not_found() -> ChangeRefusal {
 }
 
 impl Step<'_> {
-    /// The account, or a refusal.
+    /// Returns the account, or refuses the change if it does not exist.
     pub(super) fn existing(&self, id: AccountId) -> Res<Account> {
         rows::account(self.db, id)?.ok_or_else(|| not_found().into())
     }
 
-    /// [`crate::Change::PutAccount`].
+    /// Applies [`crate::Change::PutAccount`].
     pub(super) fn put_account(&mut self, mut account: Account, site: Option<&str>) -> Res<()> {
         if rows::domain(self.db, account.domain)?.is_none() {
             return Err(ChangeRefusal::NotFound("domain".into()).into());
@@ -59,9 +60,10 @@ impl Step<'_> {
         self.write(before.as_ref(), account)
     }
 
-    /// Refuses an address that a mapped user has by name alone: a directory may give it to somebody else, a form here may not.
+    /// Refuses a new address that is the implicit address of a mapped user. A source may assign
+    /// such an address to another account, but a local edit may not.
     fn leave_names(&self, before: Option<&Account>, account: &Account) -> Res<()> {
-        // a group that is made here gets mail beside the user of that name
+        // A local group shares an address with the user of that name.
         let beside = matches!(account.kind, Kind::Group(_)) && !is_mapped(account);
         if beside || facts::level(self.db)? < NAMES_LEVEL {
             return Ok(());
@@ -77,7 +79,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::Unchanged`].
+    /// Applies [`crate::Change::IfUnchanged`].
     pub(super) fn unchanged(&self, account: AccountId, changed: Timestamp) -> Res<()> {
         match rows::account(self.db, account)? {
             Some(present) if present.changed == changed => Ok(()),
@@ -85,7 +87,7 @@ impl Step<'_> {
         }
     }
 
-    /// [`crate::Change::EditMembers`].
+    /// Applies [`crate::Change::EditMembers`].
     pub(super) fn edit_members(
         &mut self,
         group: AccountId,
@@ -102,7 +104,7 @@ impl Step<'_> {
         self.write(Some(&before), account)
     }
 
-    /// A key of a source belongs to one account.
+    /// Refuses the account if another account is already mapped from the same source key.
     fn check_origin(&self, account: &Account) -> Res<()> {
         let Origin::Mapped { source, key, .. } = &account.origin else { return Ok(()) };
         match rows::mapped(self.db, *source, key)? {
@@ -114,8 +116,8 @@ impl Step<'_> {
         }
     }
 
-    /// What a changed account takes over from its former self: password, time of creation and, for a renamed user,
-    /// the old address.
+    /// Copies the fields that an updated account inherits from its previous version: the password,
+    /// the creation time, the store and, for a renamed user, the old address.
     pub(super) fn carry_over(&self, before: &Account, account: &mut Account) -> Res<()> {
         if std::mem::discriminant(&before.kind) != std::mem::discriminant(&account.kind) {
             let text = "what an account is (user, group, contact, alias) cannot be changed";
@@ -127,7 +129,7 @@ impl Step<'_> {
             if new.password.is_none() && account.origin == Origin::Local {
                 new.password.clone_from(&old.password);
             }
-            // where a mailbox is, is changed by a move and by nothing else
+            // Only a mailbox move changes the store.
             new.store = old.store;
             if (moved || before.name != account.name) && crate::name::local(&before.name).is_some()
             {
@@ -137,7 +139,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// A renamed user is shown by the new name and still gets mail by the old one.
+    /// Keeps the old address of a renamed user as a secondary address. If it was the primary
+    /// address, the new name replaces it.
     fn keep_old_address(&self, before: &Account, account: &mut Account) -> Res<()> {
         let old = match before.domain == account.domain {
             true => before.name.clone(),
@@ -154,7 +157,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Remembers which addresses of a mapped account an administrator added, so that the next sync leaves them.
+    /// Records the addresses that an administrator added to a mapped account, so that the next sync
+    /// preserves them.
     fn note_kept(&self, before: &Account, account: &Account) -> Res<()> {
         let kept = rows::kept(self.db, account.id)?;
         let stays = |a: &&String| kept.contains(a) || !before.addresses.contains(a);
@@ -162,7 +166,8 @@ impl Step<'_> {
         Ok(rows::put_kept(self.db, account.id, &kept)?)
     }
 
-    /// Writes an account in normal form, with its claims and its audit line. Refuses what belongs to another.
+    /// Writes a normalised account with its claims and its audit entry. Refuses names and addresses
+    /// that belong to another account.
     pub(super) fn write(&mut self, before: Option<&Account>, mut account: Account) -> Res<()> {
         self.claim(&account)?;
         self.put_photo(&mut account)?;
@@ -179,7 +184,8 @@ impl Step<'_> {
             account.created = self.at;
         }
         account.changed = self.at;
-        // who wrote for a person was not chosen to read all of his mail, nor the other way round
+        // A delegate who sends on behalf of a person was not granted full mailbox access, and vice
+        // versa, so a conversion drops all delegates.
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
             self.drop_documents(|space| space == crate::Space::Deputy, account.id.0.as_bytes())?;
         }
@@ -213,7 +219,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Replaces the account's claims by those that it has now.
+    /// Replaces the account's stored claims with its current ones.
     fn claim(&mut self, account: &Account) -> Res<()> {
         let wanted = claims(account, self.db, facts::level(self.db)?);
         let present = claims_of(self, account.id)?;
@@ -236,7 +242,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The refusal for a claim that belongs to `owner`.
+    /// Builds the error for a claim that belongs to `owner`.
     pub(super) fn taken(
         &self,
         account: &Account,
@@ -250,7 +256,7 @@ impl Step<'_> {
         Ok(ChangeRefusal::AddressTaken { address: self.claim_in_words(account, claim)?, owner })
     }
 
-    /// How people write what is claimed.
+    /// Formats a claim as the name or address that users know.
     fn claim_in_words(&self, account: &Account, claim: &Claim) -> Res<String> {
         match claim.space {
             Space::Login | Space::Principal => return Ok(claim.key.clone()),
@@ -266,7 +272,7 @@ impl Step<'_> {
         Ok(account.name.clone())
     }
 
-    /// [`crate::Change::RemoveAccount`].
+    /// Applies [`crate::Change::RemoveAccount`].
     pub(super) fn remove_account(&mut self, id: AccountId) -> Res<()> {
         let account = self.existing(id)?;
         let whom = format!("{} {}", audit::kind(&account), qualified(self.db, &account)?);
@@ -294,7 +300,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::SetPassword`].
+    /// Applies [`crate::Change::SetPassword`].
     pub(super) fn set_password(&mut self, id: AccountId, verifier: PasswordVerifier) -> Res<()> {
         let mut account = self.existing(id)?;
         let local = account.origin == Origin::Local;
@@ -313,7 +319,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::SetState`].
+    /// Applies [`crate::Change::SetState`].
     pub(super) fn set_state(&mut self, id: AccountId, state: State) -> Res<()> {
         check::check_state(&state)?;
         let before = self.existing(id)?;
@@ -322,14 +328,15 @@ impl Step<'_> {
         self.write(Some(&before), account)
     }
 
-    /// [`crate::Change::SetPublished`]. Addresses are not looked at: others may have those of it that are older than the domains.
+    /// Applies [`crate::Change::SetPublished`]. Claims are not checked, because other accounts may
+    /// own addresses of this account that predate the current domains.
     pub(super) fn set_published(&mut self, id: AccountId, published: bool) -> Res<()> {
         let before = self.existing(id)?;
         self.put(Some(&before), Account { published, ..before.clone() })
     }
 
-    /// Names of users are claimed apart from addresses from now on. Nothing else is looked at: other claims may be older than the domains that
-    /// there are, and this is never refused.
+    /// Migrates the claims so that user names are claimed separately from addresses. It must never
+    /// be refused, so it checks no other claims, which may predate the current domains.
     pub(super) fn claim_names(&mut self) -> Res<()> {
         for id in rows::ids(self.db, "select id from account where kind = 1 order by id", [])? {
             let Some(account) = rows::account(self.db, id)? else { continue };
@@ -354,7 +361,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::SetRights`].
+    /// Applies [`crate::Change::SetRights`].
     pub(super) fn set_rights(&mut self, id: AccountId, rights: Rights) -> Res<()> {
         let before = self.existing(id)?;
         let mut account = before.clone();
@@ -370,7 +377,7 @@ impl Step<'_> {
     }
 }
 
-/// Claims that an account holds now.
+/// Reads the stored claims of an account.
 fn claims_of(step: &Step<'_>, id: AccountId) -> Res<std::collections::BTreeSet<Claim>> {
     let sql = "select space, key from claim where account = ?";
     let mut statement = step.db.prepare_cached(sql)?;

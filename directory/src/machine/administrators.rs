@@ -1,4 +1,4 @@
-//! Somebody must remain who can administer.
+//! Guards against removing the last full administrator.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use super::{rows, step::Res};
 use crate::{AccountId, Kind, Rights, State};
 
-/// Whether there is an enabled user with full rights, own or by groups.
+/// Returns whether any enabled user has full rights, directly or through a group.
 pub(crate) fn any(db: &Connection) -> Res<bool> {
     const { assert!(Rights::Full as u8 == 3, "the index account_rights holds this number") };
     let sql = "select id from account where rights = 3 order by kind, id";

@@ -1,4 +1,4 @@
-//! Checks and normal forms of an account, before it is compared with others.
+//! Validates and normalises an account before it is checked for conflicts with other accounts.
 
 use crate::{
     Account, ChangeRefusal, DomainId, Kind, Person, State,
@@ -6,24 +6,24 @@ use crate::{
     name,
 };
 
-/// Most addresses of one account besides its name.
+/// The maximum number of addresses of one account, not counting its name.
 pub(crate) const MAX_ADDRESSES: usize = 500;
-/// Most members of one group.
+/// The maximum number of members of one group.
 pub(crate) const MAX_MEMBERS: usize = 200_000;
-/// Most managers of one resource.
+/// The maximum number of managers of one resource.
 const MAX_MANAGERS: usize = 1_000;
-/// Most targets of one alias.
+/// The maximum number of targets of one alias.
 pub(crate) const MAX_TARGETS: usize = 1_000;
-/// Most login names, and most principals, of one user.
+/// The maximum number of login names, and separately of principals, of one user.
 const MAX_LOGINS: usize = 50;
-/// Longest text of a field in bytes.
+/// The maximum length of a text field, in bytes.
 const MAX_TEXT: usize = 1_024;
 
 fn invalid(text: impl Into<String>) -> ChangeRefusal {
     ChangeRefusal::Invalid(text.into())
 }
 
-/// What an account shows of a person.
+/// Returns the personal details of a user or contact.
 pub(crate) fn person_mut(account: &mut Account) -> Option<&mut Person> {
     match &mut account.kind {
         Kind::User(user) => Some(&mut user.person),
@@ -66,7 +66,8 @@ fn bad_control(c: char) -> bool {
     c.is_control() && !matches!(c, '\n' | '\t')
 }
 
-/// The normal form of an account's name, by its kind.
+/// Returns the normal form of the account's name according to its kind, or `None` if the name is
+/// invalid.
 pub(crate) fn account_name(account: &Account) -> Option<String> {
     match &account.kind {
         Kind::User(_) => name::local(&account.name),
@@ -75,14 +76,14 @@ pub(crate) fn account_name(account: &Account) -> Option<String> {
     }
 }
 
-/// Brings an account into its normal form, or says what is wrong with it.
+/// Normalises an account in place, or returns the reason why it is invalid.
 pub(crate) fn check(account: &mut Account, names: &dyn DomainNames) -> Result<(), ChangeRefusal> {
     account.name =
         account_name(account).ok_or_else(|| ChangeRefusal::BadName(account.name.clone()))?;
     check_rest(account, names)
 }
 
-/// As [`check`], but for the name.
+/// Works like [`validate_account`], but skips the name.
 pub(crate) fn check_rest(
     account: &mut Account,
     names: &dyn DomainNames,
@@ -131,13 +132,13 @@ pub(crate) fn check_rest(
     }
 }
 
-/// The normal form of a further name to sign on with: `DOMAIN\name`, `name@realm`.
+/// Returns the normal form of an additional login name, such as `DOMAIN\name` or `name@realm`.
 pub(crate) fn login_name(text: &str) -> Option<String> {
     let name = name::fold(text.trim());
     (!name.is_empty() && name.len() <= 320 && !name.chars().any(char::is_control)).then_some(name)
 }
 
-/// The cause of a disabled account is a short text.
+/// Checks the length of a disabled account's reason.
 pub(crate) fn check_state(state: &State) -> Result<(), ChangeRefusal> {
     match state {
         State::Disabled(cause) if cause.len() > MAX_TEXT => {
@@ -156,7 +157,7 @@ fn check_photo(person: &Person) -> Result<(), ChangeRefusal> {
     }
 }
 
-/// Normalizes each and leaves out repetitions.
+/// Normalises each text and removes duplicates.
 fn each(
     texts: &[String],
     normal: impl Fn(&str) -> Option<String>,
@@ -171,7 +172,8 @@ fn each(
     Ok(out)
 }
 
-/// Normal forms of an account's addresses. Those of users and groups lie in domains of ours.
+/// Normalises an account's addresses. Unless `allow_external` is set, they must be in local
+/// domains.
 fn normal_addresses(
     addresses: &[String],
     domain: DomainId,
@@ -199,8 +201,9 @@ fn targets(
     each(targets, |text| spelling(text, domain, names).filter(|t| !name::is_wildcard(t)))
 }
 
-/// Makes an account from a source pass [`check`]: cuts and cleans texts, leaves out what cannot be used. The name is
-/// not looked at. What an administrator should know goes to `problems`.
+/// Adjusts an account from a source so that it passes [`validate_account`]: truncates and cleans
+/// texts, and drops unusable values. The name is not checked. Anything that an administrator should
+/// know is added to `problems`.
 pub(crate) fn soften(account: &mut Account, names: &dyn DomainNames, problems: &mut Vec<String>) {
     for (_, text) in texts(account) {
         text.retain(|c| !bad_control(c));

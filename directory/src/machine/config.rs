@@ -1,4 +1,4 @@
-//! Changes of settings, sources and secrets.
+//! Applies changes to settings, sources and secrets.
 
 use rusqlite::params;
 
@@ -8,9 +8,9 @@ use super::{
 };
 use crate::{AccountId, ChangeRefusal, SettingChange, SourceId, SourceSpec, name, settings};
 
-/// Largest secret in bytes.
+/// The maximum size of a secret, in bytes.
 const MAX_SECRET: usize = 1 << 20;
-/// Largest source description in bytes, its certificates included.
+/// The maximum encoded size of a source definition, including its certificates, in bytes.
 const MAX_SOURCE: usize = 1 << 20;
 
 fn invalid(text: impl Into<String>) -> ChangeRefusal {
@@ -18,7 +18,7 @@ fn invalid(text: impl Into<String>) -> ChangeRefusal {
 }
 
 impl Step<'_> {
-    /// [`crate::Change::Set`].
+    /// Applies [`crate::Change::Set`].
     pub(super) fn set(&mut self, change: SettingChange) -> Res<()> {
         let Some(spec) = settings::spec(&change.name) else {
             return Err(ChangeRefusal::NotFound(format!("setting {}", change.name)).into());
@@ -39,7 +39,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::PutSource`].
+    /// Applies [`crate::Change::PutSource`].
     pub(super) fn put_source(&mut self, mut source: SourceSpec) -> Res<()> {
         if rows::domain(self.db, source.domain)?.is_none() {
             return Err(ChangeRefusal::NotFound("domain".into()).into());
@@ -64,7 +64,7 @@ impl Step<'_> {
         Ok(rows::put(self.db, "source", source.id.0.as_bytes(), &source)?)
     }
 
-    /// [`crate::Change::RemoveSource`].
+    /// Applies [`crate::Change::RemoveSource`].
     pub(super) fn remove_source(&mut self, id: SourceId) -> Res<()> {
         let Some(source) = rows::source(self.db, id)? else {
             return Err(ChangeRefusal::NotFound("source".into()).into());
@@ -80,7 +80,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::SourceProgress`].
+    /// Applies [`crate::Change::SourceProgress`].
     pub(super) fn source_progress(
         &mut self,
         id: SourceId,
@@ -96,7 +96,7 @@ impl Step<'_> {
         })
     }
 
-    /// [`crate::Change::PutSecret`].
+    /// Applies [`crate::Change::PutSecret`].
     pub(super) fn put_secret(&mut self, name: String, ciphertext: &[u8]) -> Res<()> {
         if name.is_empty() || name.len() > 200 || ciphertext.len() > MAX_SECRET {
             return Err(invalid("a secret has a name of 1 to 200 bytes and at most 1 MiB").into());

@@ -1,4 +1,4 @@
-//! The directory as a file: what a backup has of it, and how a new cluster begins with that.
+//! Writes the directory to a backup file, and initialises a new cluster from such a file.
 
 use std::path::Path;
 
@@ -12,7 +12,8 @@ use super::{
 };
 use crate::{Actor, AuditEntry, Kind, NodeInfo, NodeState, Space, StoreId, StoreInfo};
 
-/// What belongs to the old cluster: its log, its stores, who was about to join or to move, and who was signed on.
+/// Deletes the state that belongs to the old cluster: its log position, stores, invitations,
+/// pending joins, mailbox moves and login sessions.
 const OF_THE_OLD_CLUSTER: &str = "
     delete from cluster_applied;
     delete from done;
@@ -23,16 +24,16 @@ const OF_THE_OLD_CLUSTER: &str = "
     update ephemeral_count set number = 0 where space in ('session', 'joining', 'machine');
 ";
 
-/// The only node of a cluster that begins with the directory of another one.
+/// The single node and store of a cluster that was initialised from another cluster's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Beginning {
-    /// Number of the node; the old cluster never had it.
+    /// The node's id, which the old cluster never used.
     pub node: u64,
-    /// The store that all mailboxes are in from now on.
+    /// The store to which all mailboxes are now assigned.
     pub store: StoreId,
 }
 
-/// Writes all that `db` sees into the new file `to`. Blocks.
+/// Copies the database as `db` sees it to the new file `to`. This function blocks.
 pub(crate) fn write(db: &Connection, to: &Path) -> Result<(), MachineError> {
     let mut copy = Connection::open(to)?;
     Backup::new(db, &mut copy)?.step(-1)?;
@@ -40,17 +41,21 @@ pub(crate) fn write(db: &Connection, to: &Path) -> Result<(), MachineError> {
     Ok(())
 }
 
-/// Name of the file in the folder of a directory that [`crate::Directory::copy_to`] writes and [`begin`] takes.
+/// The name of the file that [`crate::Directory::backup_to`] writes and that
+/// [`init_cluster_from_backup`] expects in its folder.
 pub const COPY: &str = FILE;
 
-/// Makes the copy of a directory that lies in `folder` that of a new cluster, all or nothing: of one node, which is reached as `host`
-/// and stands in `site`, and one store. The nodes of the old cluster are removed for good, `secrets` with these names are forgotten.
-/// `cluster` is the new cluster's random number. Blocks.
+/// Atomically converts the directory backup in `folder` into the directory of a new cluster, which
+/// has one store and one node with the given `host` and `site`. The nodes of the old cluster are
+/// removed permanently, and the secrets named in `secrets` are deleted. `cluster` is the new
+/// cluster's random id. This function blocks.
 ///
-/// Start the group with `bootstrap` and make a checkpoint before another node joins: what is in the file now is in no log.
+/// The caller must start the group with `bootstrap` and take a checkpoint before another node
+/// joins, because the contents of the file are not in any log.
 ///
 /// # Errors
-/// [`MachineError::Corrupt`] if a newer program wrote it; [`MachineError::Damaged`] if it is none.
+/// Returns [`MachineError::Corrupt`] if a newer release wrote the file, and
+/// [`MachineError::Damaged`] if it is not a valid database.
 pub fn begin(
     folder: &Path,
     (host, site): (&str, &str),
@@ -99,7 +104,7 @@ fn remove_nodes(db: &Transaction<'_>, at: Timestamp) -> Result<(), MachineError>
     Ok(())
 }
 
-/// Says of all mailboxes that they are in `store`.
+/// Assigns all mailboxes to `store`.
 fn take_mailboxes(db: &Transaction<'_>, store: StoreId) -> Result<(), MachineError> {
     let rooms = "update document set value = ? where space = ?";
     db.execute(rooms, params![store.0.to_string(), Space::RoomStore.key()])?;

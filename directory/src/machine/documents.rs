@@ -1,4 +1,4 @@
-//! Documents. Bounded in size and number.
+//! Applies changes to documents, whose size and number are limited.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -9,15 +9,15 @@ use super::{
 };
 use crate::{AccountId, ChangeRefusal, Space};
 
-/// Most documents of one space.
+/// The maximum number of documents in one space.
 const MAX_PER_SPACE: i64 = 1_000_000;
-/// Longest key in bytes.
+/// The maximum length of a key, in bytes.
 const MAX_KEY: usize = 256;
-/// Longest text in bytes.
+/// The maximum length of a value, in bytes.
 const MAX_TEXT: usize = 256 * 1024;
 
 impl Step<'_> {
-    /// [`crate::Change::PutDocument`].
+    /// Applies [`crate::Change::PutDocument`].
     pub(super) fn put_document(
         &mut self,
         space: Space,
@@ -57,7 +57,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// For the audit log: the account that a document is about.
+    /// Returns the audit entry suffix that names the account to which a document belongs, or an
+    /// empty string.
     fn whose(&self, space: Space, key: &[u8]) -> Res<String> {
         let id = key.get(..16).and_then(|id| <[u8; 16]>::try_from(id).ok());
         let Some(id) = id.filter(|_| space.is_of_accounts()) else { return Ok(String::new()) };
@@ -88,7 +89,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Removes the documents whose keys begin with the id of an account or a source that is going.
+    /// Removes the documents whose keys start with the id of an account or source that is being
+    /// removed.
     pub(super) fn drop_documents(&mut self, wanted: fn(Space) -> bool, id: &[u8]) -> Res<()> {
         for space in Space::ALL.iter().copied().filter(|space| wanted(*space)) {
             let mut end = id.to_vec();

@@ -1,4 +1,4 @@
-//! Changes of domains.
+//! Applies changes to domains.
 
 use rusqlite::{Connection, params};
 
@@ -8,10 +8,10 @@ use super::{
 };
 use crate::{Account, ChangeRefusal, Domain, DomainId, claim::DomainNames, name};
 
-/// Most other names of one domain.
+/// The maximum number of aliases of one domain.
 const MAX_ALIASES: usize = 100;
 
-/// Name of an account with its domain.
+/// Returns the account's name as `name@domain`.
 pub(crate) fn qualified(db: &Connection, account: &Account) -> Res<String> {
     let host = rows::domain(db, account.domain)?.map(|d| d.name).unwrap_or_default();
     Ok(format!("{}@{host}", account.name))
@@ -22,7 +22,7 @@ fn normal(text: &str) -> Result<String, ChangeRefusal> {
 }
 
 impl Step<'_> {
-    /// [`crate::Change::PutDomain`].
+    /// Applies [`crate::Change::PutDomain`].
     pub(super) fn put_domain(&mut self, mut domain: Domain) -> Res<()> {
         domain.name = normal(&domain.name)?;
         let mut aliases = Vec::new();
@@ -58,7 +58,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Exactly one domain is primary; the first one is.
+    /// Ensures that exactly one domain is primary. The first domain becomes primary automatically.
     fn choose_primary(&mut self, before: Option<&Domain>, domain: &mut Domain) -> Res<()> {
         let others: Vec<Domain> = rows::all::<Domain>(self.db, "domain")?;
         let former = others.into_iter().find(|d| d.primary && d.id != domain.id);
@@ -88,7 +88,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::RemoveDomain`].
+    /// Applies [`crate::Change::RemoveDomain`].
     pub(super) fn remove_domain(&mut self, id: DomainId) -> Res<()> {
         let Some(domain) = rows::domain(self.db, id)? else {
             return Err(ChangeRefusal::NotFound("domain".into()).into());

@@ -1,4 +1,5 @@
-//! Sign-on state that expires. Bounded in size, number and time, whatever is put.
+//! Ephemeral entries, which hold expiring authentication state. Their size, number and lifetime are
+//! bounded regardless of the input.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -10,25 +11,28 @@ use super::{
 };
 use crate::ChangeRefusal;
 
-/// Most pieces of one space. When it is full, the one that expires first gives way.
+/// The maximum number of entries in one namespace. When it is full, the entry that expires first is
+/// evicted.
 pub(crate) const MAX_PER_SPACE: i64 = 200_000;
-/// Most spaces.
+/// The maximum number of namespaces.
 const MAX_SPACES: i64 = 64;
-/// Longest name of a space in bytes.
+/// The maximum length of a namespace name, in bytes.
 const MAX_SPACE: usize = 64;
-/// Longest key in bytes.
+/// The maximum length of a key, in bytes.
 const MAX_KEY: usize = 512;
-/// Largest value in bytes.
+/// The maximum length of a value, in bytes.
 const MAX_VALUE: usize = 64 * 1024;
-/// Most expired ones that are forgotten with one [`crate::Change::ForgetExpired`].
+/// The maximum number of expired entries that one [`crate::Change::PurgeExpired`] removes.
 pub(super) const MAX_FORGOTTEN: usize = 4_096;
-/// Most expired ones that went with one command before there was that change.
+/// The maximum number of expired entries that each write removes below
+/// [`MIN_LEVEL_EXPLICIT_PURGE`].
 const MAX_FORGOTTEN_V1: usize = 256;
-/// Agreed level from which on writing a piece forgets no others: the clock of whoever writes may be wrong.
+/// The cluster level from which writing an entry does not purge others, because the proposer's
+/// clock may be wrong.
 const FORGETTING: u32 = 6;
 
 impl Step<'_> {
-    /// [`crate::Change::PutEphemeral`].
+    /// Applies [`crate::Change::PutEphemeral`].
     pub(super) fn put_ephemeral(
         &mut self,
         space: String,
@@ -93,7 +97,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Forgets what has expired by then, at most `limit`, the first to expire first.
+    /// Removes at most `limit` entries that had expired by `before`, in order of expiry.
     pub(super) fn forget_expired(&mut self, before: Timestamp, limit: usize) -> Res<()> {
         let before = i64::try_from(before.0).unwrap_or(i64::MAX);
         let sql = "select space, key from ephemeral where expires <= ?

@@ -1,20 +1,20 @@
-//! Numbers of the whole cluster: its id, the agreed level, counters.
+//! Cluster-wide numeric metadata: the cluster id, the cluster level and id counters.
 
 use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
 
-/// A number by name.
+/// The key of a metadata value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fact {
-    /// Random number of the cluster.
+    /// The cluster's random id.
     ClusterId,
-    /// Agreed level.
+    /// The cluster level.
     Level,
-    /// Highest number of a node ever given.
+    /// The highest node id ever allocated.
     LastNode,
-    /// Highest number of a store ever given.
+    /// The highest store id ever allocated.
     LastStore,
-    /// The table of mailboxes is filled.
+    /// Set once the `mailbox` table has been backfilled.
     Mailboxes,
 }
 
@@ -30,7 +30,7 @@ impl Fact {
     }
 }
 
-/// The number, if it was ever set.
+/// Returns the value, or `None` if it has never been set.
 pub(crate) fn get(db: &Connection, fact: Fact) -> Result<Option<u128>, MachineError> {
     let sql = "select value from fact where name = ?";
     let row: Option<Vec<u8>> =
@@ -42,19 +42,18 @@ pub(crate) fn get(db: &Connection, fact: Fact) -> Result<Option<u128>, MachineEr
     Ok(Some(u128::from_be_bytes(bytes)))
 }
 
-/// Sets the number.
 pub(crate) fn put(db: &Connection, fact: Fact, value: u128) -> Result<(), MachineError> {
     let sql = "insert or replace into fact (name, value) values (?, ?)";
     db.prepare_cached(sql)?.execute(params![fact.name(), value.to_be_bytes().as_slice()])?;
     Ok(())
 }
 
-/// The agreed level; 1 before anything was agreed.
+/// Returns the cluster level, which is 1 until a level has been agreed.
 pub(crate) fn level(db: &Connection) -> Result<u32, MachineError> {
     Ok(get(db, Fact::Level)?.map_or(1, |level| u32::try_from(level).unwrap_or(u32::MAX)))
 }
 
-/// Remembers that a number of a node or store was given.
+/// Records that a node or store id has been used.
 pub(crate) fn given(db: &Connection, fact: Fact, number: u64) -> Result<(), MachineError> {
     let number = u128::from(number);
     match get(db, fact)? {
@@ -63,7 +62,8 @@ pub(crate) fn given(db: &Connection, fact: Fact, number: u64) -> Result<(), Mach
     }
 }
 
-/// A number that was never given. `table` has those that were given before they were counted.
+/// Allocates an id that has never been used. `table` holds the ids that were allocated before the
+/// counter existed.
 pub(crate) fn next(db: &Connection, fact: Fact, table: &str) -> Result<u64, MachineError> {
     let sql = format!("select coalesce(max(id), 0) from {table}");
     let highest: i64 = db.query_row(&sql, [], |row| row.get(0))?;

@@ -1,4 +1,4 @@
-//! Invitations, and nodes that join by them.
+//! Applies changes to invitations, and admits the nodes that use them.
 
 use rusqlite::params;
 
@@ -12,9 +12,10 @@ use crate::{
     StoreInfo, key, name,
 };
 
-/// Invitations that are kept. Of more, those are forgotten that are used, taken back or expired, the oldest first.
+/// The maximum number of stored invitations. Beyond it, used, revoked and expired invitations are
+/// evicted, oldest first.
 const MAX_INVITES: usize = 1_000;
-/// Largest verifier in bytes.
+/// The maximum length of a verifier, in bytes.
 const MAX_VERIFIER: usize = 256;
 
 fn invalid(text: impl Into<String>) -> ChangeRefusal {
@@ -22,7 +23,7 @@ fn invalid(text: impl Into<String>) -> ChangeRefusal {
 }
 
 impl Step<'_> {
-    /// [`crate::Change::PutInvite`].
+    /// Applies [`crate::Change::PutInvite`].
     pub(super) fn put_invite(&mut self, mut invite: Invite) -> Res<()> {
         if rows::invite(self.db, &invite.id)?.is_some() {
             return Err(ChangeRefusal::Exists.into());
@@ -67,7 +68,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::RevokeInvite`].
+    /// Applies [`crate::Change::RevokeInvite`].
     pub(super) fn revoke_invite(&mut self, id: &InviteId) -> Res<()> {
         let mut invite = rows::invite(self.db, id)?.ok_or(ChangeRefusal::InviteUnknown)?;
         if let Some(used) = &invite.used {
@@ -81,7 +82,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::Join`].
+    /// Applies [`crate::Change::Join`].
     pub(super) fn join(&mut self, join: JoinInfo) -> Res<()> {
         let mut invite =
             rows::invite(self.db, &join.invite)?.ok_or(ChangeRefusal::InviteUnknown)?;
@@ -141,7 +142,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The node that used the invitation asks again, because the answer got lost.
+    /// Handles a retry by the node that already used the invitation but did not receive the
+    /// response.
     fn join_again(&mut self, used: &InviteUse, join: &JoinInfo) -> Res<()> {
         if used.key != join.key {
             return Err(ChangeRefusal::InviteUsed(used.node).into());
@@ -151,7 +153,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Value of an integer setting as the commands so far left it.
+    /// Returns the value of an integer setting as of the commands applied so far.
     fn integer(&self, key: &str) -> Res<u64> {
         use rusqlite::OptionalExtension;
         let sql = "select value from setting where name = ?";

@@ -1,4 +1,5 @@
-//! The stores of kept mailboxes. Nothing here has an effect before there is a document of [`Space::KeptMailbox`].
+//! Tracks the stores of retained mailboxes. This module has no effect until
+//! [`DocumentSpace::RetainedMailbox`] contains a document.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::{Account, AccountId, Space, StoreId, kept::store_key};
 const SPACE: Space = Space::KeptMailbox;
 
 impl Step<'_> {
-    /// The store of a kept mailbox; `None` if there is none of this id.
+    /// Returns the store of a retained mailbox, or `None` if `id` is not a retained mailbox.
     pub(super) fn kept_store(&self, id: AccountId) -> Res<Option<StoreId>> {
         let sql = "select value from document where space = ? and key = ?";
         let key = params![SPACE.key(), store_key(id)];
@@ -22,7 +23,7 @@ impl Step<'_> {
         Ok(noted.and_then(|store| store.parse().ok()).map(StoreId))
     }
 
-    /// Notes where a kept mailbox is.
+    /// Records the store of a retained mailbox.
     pub(super) fn set_kept_store(&mut self, id: AccountId, store: StoreId) -> Res<()> {
         let sql = "insert into document (space, key, value) values (?, ?, ?)
                    on conflict (space, key) do update set value = excluded.value";
@@ -32,7 +33,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// An account goes. If its mailbox is to be kept, this is the last moment at which its store is known.
+    /// Records the store of an account that is being removed, if its mailbox is to be retained.
+    /// After the removal, the store cannot be determined.
     pub(super) fn keep_mailbox(&mut self, account: &Account) -> Res<()> {
         if !self.has_document(SPACE, account.id.0.as_bytes())? {
             return Ok(());
@@ -41,23 +43,24 @@ impl Step<'_> {
         self.set_kept_store(account.id, store)
     }
 
-    /// Forgets a kept mailbox with all that is to be done with it.
+    /// Drops the records of a retained mailbox, including its pending move and transfer.
     pub(super) fn forget_kept(&mut self, id: AccountId) -> Res<()> {
-        // a user who has it back goes on with its move
+        // If the mailbox has been reassigned to a user, its move continues.
         if rows::account(self.db, id)?.is_none() {
             self.end_moves_of(id)?;
         }
         self.drop_documents(|space| matches!(space, SPACE | Space::Succession), id.0.as_bytes())
     }
 
-    /// The kept mailboxes of a store.
+    /// Returns the retained mailboxes in a store.
     pub(super) fn kept_in(&self, store: StoreId) -> Res<Vec<AccountId>> {
         let sql = "select substr(key, 1, 16) from document
                    where space = ? and length(key) > 16 and value = ? order by key";
         Ok(rows::ids(self.db, sql, params![SPACE.key(), store.0.to_string()])?)
     }
 
-    /// A store is lost. Its kept mailboxes are where a move has left something of them, or nowhere.
+    /// Handles the retained mailboxes of a lost store. Each is assigned to the store in which a
+    /// move left a copy, or is dropped if there is none.
     pub(super) fn lose_kept(
         &mut self,
         lost: StoreId,

@@ -1,4 +1,5 @@
-//! Counts of words, in rows of [`ROW`] places each, so that a lesson writes what it touches.
+//! Stores Bayes token counts in rows of [`BUCKETS_PER_ROW`] buckets, so that training writes only
+//! the rows that it changes.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +12,15 @@ use super::{
 };
 use crate::{ChangeRefusal, DomainId, Learnt, Lesson};
 
-/// Places of a row; each takes four bytes.
+/// The number of buckets in a row. Each takes four bytes.
 const ROW: u32 = 1_024;
-/// Messages of a domain that are remembered.
+/// The number of trained messages that are remembered per domain.
 const MAX_MESSAGES: i64 = 20_000;
-/// One message in so many looks for those that are too many.
+/// Surplus message records are pruned once per this many trained messages.
 const EVERY: i64 = 256;
 
 impl Step<'_> {
-    /// [`crate::Change::Learn`].
+    /// Applies [`crate::Change::Train`].
     pub(super) fn learn(&mut self, lessons: Vec<Lesson>) -> Res<()> {
         if lessons.len() > Lesson::MAX
             || lessons.iter().any(|one| one.words.len() > Lesson::MAX_WORDS)
@@ -45,7 +46,8 @@ impl Step<'_> {
             if before == class {
                 return Ok(());
             }
-            // other words then: what was added cannot be found again
+            // The earlier training can be undone only if the tokeniser version is the same, because
+            // the tokens differ otherwise.
             if before / 2 == class / 2 {
                 self.count(lesson, usize::from(before % 2 == 1), false)?;
             }
@@ -63,7 +65,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Adds a message to the counts, or takes it out.
+    /// Adds a sample to the counts of `class`, or subtracts it.
     fn count(&self, lesson: &Lesson, at: usize, adds: bool) -> Res<()> {
         let domain = lesson.domain.0.as_bytes();
         let mut by_row: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
@@ -122,7 +124,7 @@ impl Step<'_> {
         self.write_messages(domain, all.map(|count| count / 2))
     }
 
-    /// What a domain has learnt goes with it.
+    /// Deletes the Bayes statistics of a domain that is being removed.
     pub(super) fn unlearn(&self, domain: DomainId) -> Res<()> {
         for table in ["learnt", "learnt_row", "learnt_message"] {
             self.db
@@ -172,7 +174,7 @@ fn messages(db: &Connection, domain: &[u8]) -> rusqlite::Result<Option<[u32; 2]>
         .optional()
 }
 
-/// Reads all of it.
+/// Reads the complete Bayes statistics of a domain.
 pub(crate) fn read_learnt(
     db: &Connection,
     domain: DomainId,

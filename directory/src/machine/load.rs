@@ -1,4 +1,4 @@
-//! From the database into the index.
+//! Loads the database into the index.
 
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OptionalExtension, params};
@@ -12,11 +12,11 @@ use crate::{
 
 type Result<T> = std::result::Result<T, MachineError>;
 
-/// The whole index.
+/// Builds the complete index.
 pub(super) fn index(db: &Connection) -> Result<Index> {
     let mut index = Index::default();
     index.set_domains(rows::all(db, "domain")?);
-    // before the accounts, which are found by what is said of them
+    // Documents are loaded first, because accounts are also indexed by their source attributes.
     let mut statement = db.prepare("select space, key, value from document")?;
     let mut found = statement.query([])?;
     while let Some(row) = found.next()? {
@@ -78,10 +78,10 @@ fn configuration(db: &Connection) -> Result<Configuration> {
     })
 }
 
-/// Brings the index up to date with what commands changed, then tells those who wait.
+/// Updates the index with the effects of the applied commands, then notifies the subscribers.
 pub(super) fn follow(db: &Connection, live: &Live, effect: &Effect) -> Result<()> {
     if effect.domains {
-        // names of domains are part of everything: rare, so the simple way
+        // Domain names affect every entry. Domain changes are rare, so the index is simply rebuilt.
         let fresh = index(db)?;
         *live.index.write() = fresh;
     } else {

@@ -1,4 +1,4 @@
-//! Which store each mailbox is in, and how many each has.
+//! Tracks the store of each mailbox and the number of mailboxes in each store.
 
 use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -14,29 +14,30 @@ use crate::{
 
 type Result<T> = std::result::Result<T, MachineError>;
 
-/// Store of users that name none: that of the first node.
+/// The store of users that have none set, which is the store of the first node.
 pub(crate) const FIRST: StoreId = StoreId(1);
 
-/// The number of a store in a column.
+/// Converts a store id to its column value.
 pub(crate) fn column(store: StoreId) -> Result<i64> {
     i64::try_from(store.0).map_err(|_| MachineError::Corrupt(format!("store {}", store.0)))
 }
 
-/// Store of the mailbox of a user with this [`User::store`].
+/// Returns the store of a user with this [`User::store`] value.
 pub(crate) fn store_of(store: Option<StoreId>) -> StoreId {
     store.unwrap_or(FIRST)
 }
 
-/// Store of the calendar of a room: the noted one, or else the first that exists.
+/// Returns the store of a room's calendar: the recorded store, or else the available store with the
+/// lowest id.
 pub(crate) fn room_store(noted: Option<&str>, stores: &[StoreInfo]) -> StoreId {
     let noted = noted.and_then(|store| store.parse().ok()).map(StoreId);
-    // one that was lost has nothing any more
+    // A lost store holds no data.
     let there = stores.iter().filter(|store| !store.replicas.is_empty()).map(|store| store.id);
     let noted = noted.filter(|noted| there.clone().any(|store| store == *noted));
     noted.or_else(|| there.min()).unwrap_or(FIRST)
 }
 
-/// Brings the tables up to date with an account that is written.
+/// Updates the mailbox tables for an account that is being written.
 pub(crate) fn note(db: &Connection, account: &Account) -> Result<()> {
     let Kind::User(user) = &account.kind else { return Ok(()) };
     let store = column(store_of(user.store))?;
@@ -51,7 +52,7 @@ pub(crate) fn note(db: &Connection, account: &Account) -> Result<()> {
     Ok(())
 }
 
-/// Forgets a removed account.
+/// Removes an account from the mailbox tables.
 pub(crate) fn forget(db: &Connection, account: AccountId) -> Result<()> {
     if let Some(store) = recorded(db, account)? {
         count(db, store, -1)?;
@@ -73,7 +74,7 @@ fn count(db: &Connection, store: i64, by: i64) -> Result<()> {
     Ok(())
 }
 
-/// How many mailboxes a store has.
+/// Returns the number of mailboxes in a store.
 pub(crate) fn number(db: &Connection, store: StoreId) -> Result<u64> {
     let sql = "select number from mailbox_count where store = ?";
     let row: Option<i64> =
@@ -81,7 +82,7 @@ pub(crate) fn number(db: &Connection, store: StoreId) -> Result<u64> {
     Ok(row.unwrap_or(0).max(0).unsigned_abs())
 }
 
-/// Fills the tables of a database that was made before there were any. Once.
+/// Populates the mailbox tables of a database that predates them. This happens only once.
 pub(crate) fn fill(db: &mut Connection) -> Result<()> {
     if facts::get(db, Fact::Mailboxes)?.is_some() {
         return Ok(());
@@ -98,8 +99,8 @@ pub(crate) fn fill(db: &mut Connection) -> Result<()> {
 }
 
 impl Step<'_> {
-    /// Gives a new user a store, if it names none or one that is out of use: the least loaded one that takes new
-    /// mailboxes, in `site` if that has one.
+    /// Assigns a store to a new user that specifies none, or one that accepts no mailboxes. It
+    /// chooses the least loaded store that accepts mailboxes, preferring `site`.
     pub(super) fn place(&self, account: &mut Account, site: Option<&str>) -> Res<()> {
         let Kind::User(user) = &mut account.kind else { return Ok(()) };
         if facts::level(self.db)? < 2 {
@@ -119,7 +120,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The store with the fewest mailboxes of those that take new ones; of equal ones the first.
+    /// Returns the store with the fewest mailboxes among those that accept new ones. The lowest id
+    /// wins a tie.
     pub(super) fn least_loaded(&self, site: Option<&str>) -> Res<Option<StoreId>> {
         let nodes: Vec<NodeInfo> = rows::all(self.db, "node")?;
         let home = |store: &StoreInfo| nodes.iter().find(|node| node.id == store.home);
@@ -140,7 +142,7 @@ impl Step<'_> {
         Ok(best.map(|(_, store)| store))
     }
 
-    /// The store of a mailbox: that of a user, or of a room, which has a calendar.
+    /// Returns the store that holds a user's mailbox or a room's calendar.
     pub(super) fn home(&self, account: &Account) -> Res<StoreId> {
         match &account.kind {
             Kind::User(user) => Ok(store_of(user.store)),
@@ -155,7 +157,7 @@ impl Step<'_> {
         }
     }
 
-    /// [`crate::Change::SetStore`].
+    /// Applies [`crate::Change::SetStore`].
     pub(super) fn set_store(&mut self, id: AccountId, store: StoreId) -> Res<()> {
         let target = self.usable_store(store)?;
         if self.kept_store(id)?.is_some() {

@@ -1,4 +1,4 @@
-//! Moves of mailboxes between stores.
+//! Tracks mailbox moves between stores.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +12,22 @@ use super::{
 };
 use crate::{AccountId, ChangeRefusal, Kind, MailboxMove, MoveState, StoreId};
 
-/// Finished moves that are kept for display.
+/// The number of finished moves that are kept for display.
 const MAX_FINISHED: i64 = 1_000;
-/// Moves that wait or run at most.
+/// The maximum number of queued and running moves.
 const MAX_OPEN: i64 = 100_000;
-/// Agreed level from which on a lost store has heirs: older programs choose others.
+/// The cluster level from which the mailboxes of a lost store go to their fallback stores. Older
+/// releases choose other stores.
 const HEIRS_LEVEL: u32 = 6;
-/// Longest reason of a failure in bytes.
+/// The maximum length of a failure reason, in bytes.
 const MAX_REASON: usize = 1_024;
 
-/// Whether a move may go from one state to another.
 fn may_follow(from: &MoveState, to: &MoveState) -> bool {
     use MoveState::{Cancelled, Cancelling, Done, Failed, Queued, Running, Switching};
     match from {
         Queued => matches!(to, Running | Cancelling | Cancelled | Failed(_)),
-        // back to the queue: the store changed its leader and the move begins again there
+        // A move returns to the queue when the store's leader changes, and restarts on the new
+        // leader.
         Running => matches!(to, Queued | Switching | Cancelling | Cancelled | Failed(_)),
         Switching => matches!(to, Queued | Running | Done | Cancelling | Cancelled | Failed(_)),
         Cancelling => matches!(to, Cancelled | Failed(_)),
@@ -35,7 +36,7 @@ fn may_follow(from: &MoveState, to: &MoveState) -> bool {
 }
 
 impl Step<'_> {
-    /// [`crate::Change::PutMove`].
+    /// Applies [`crate::Change::PutMove`].
     pub(super) fn put_move(&mut self, mut wish: MailboxMove) -> Res<()> {
         if rows::mailbox_move(self.db, wish.id)?.is_some() {
             return Err(ChangeRefusal::Exists.into());
@@ -86,7 +87,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::MoveState`].
+    /// Applies [`crate::Change::MoveState`].
     pub(super) fn move_state(&mut self, id: u128, mut state: MoveState) -> Res<()> {
         let Some(mut item) = rows::mailbox_move(self.db, id)? else {
             return Err(ChangeRefusal::NotFound("move".into()).into());
@@ -132,8 +133,9 @@ impl Step<'_> {
         self.forget_old_moves()
     }
 
-    /// Whether the new store of a finished move was lost and the mailbox has begun anew elsewhere than in the old one. That may still have
-    /// an old copy of it, which goes when the move is cancelled.
+    /// Returns whether the target store of a finished move was lost and the mailbox was recreated
+    /// in a store other than the source store. The source store may still hold a stale copy, which
+    /// is deleted when the move is cancelled.
     fn is_superseded(&self, item: &MailboxMove) -> Res<bool> {
         let Some(account) = rows::account(self.db, item.account)? else { return Ok(false) };
         let home = match account.kind {
@@ -162,8 +164,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Stores that have, or may have, something of the mailboxes of a lost one: those that they were moving to, and those
-    /// that they came from last.
+    /// Returns, for the mailboxes of a lost store, the stores that may hold some of their data: the
+    /// target of an unfinished move, or the source of the last finished one.
     pub(super) fn heirs(&self, lost: StoreId) -> Res<BTreeMap<AccountId, StoreId>> {
         let mut heirs = BTreeMap::new();
         if facts::level(self.db)? < HEIRS_LEVEL {
@@ -184,7 +186,7 @@ impl Step<'_> {
         Ok(heirs)
     }
 
-    /// An account is removed: there is nothing left to move.
+    /// Fails the unfinished move of an account that is being removed.
     pub(super) fn end_moves_of(&mut self, account: crate::AccountId) -> Res<()> {
         let sql = "select id from move where account = ? and open = 1";
         let id: Option<Vec<u8>> = self

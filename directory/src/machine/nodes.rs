@@ -1,4 +1,4 @@
-//! Changes of nodes and of the agreed level.
+//! Applies changes to nodes and to the cluster level.
 
 use super::{
     facts::{self, Fact},
@@ -10,13 +10,13 @@ use crate::{
     name,
 };
 
-/// Most addresses of a node port.
+/// The maximum number of addresses of a node port.
 const MAX_LINKS: usize = 16;
-/// Longest address of a node port, version or name of a site in bytes.
+/// The maximum length of a node address or version, in bytes.
 const MAX_TEXT: usize = 255;
-/// Longest name of a site in bytes.
+/// The maximum length of a site name, in bytes.
 const MAX_SITE: usize = 64;
-/// Bytes of the hash of a public key.
+/// The length of a public key hash, in bytes.
 const KEY: usize = 32;
 
 fn invalid(text: impl Into<String>) -> ChangeRefusal {
@@ -27,7 +27,7 @@ fn plain(text: &str, most: usize) -> bool {
     text.len() <= most && !text.chars().any(char::is_control)
 }
 
-/// Brings the parts of a node that came from outside into their normal form.
+/// Validates and normalises the externally supplied fields of a node.
 pub(super) fn check_node(node: &mut NodeInfo) -> Result<(), ChangeRefusal> {
     node.host =
         name::domain(&node.host).ok_or_else(|| ChangeRefusal::BadName(node.host.clone()))?;
@@ -59,7 +59,7 @@ fn is_link(link: &str) -> bool {
 }
 
 impl Step<'_> {
-    /// The node, or a refusal if there is none or it was removed.
+    /// Returns the node, or refuses the change if the node does not exist or was removed.
     pub(super) fn member(&self, id: u64) -> Res<NodeInfo> {
         match rows::node(self.db, id)? {
             Some(node) if node.is_member() => Ok(node),
@@ -68,14 +68,14 @@ impl Step<'_> {
         }
     }
 
-    /// All members.
+    /// Returns all nodes that have not been removed.
     pub(super) fn members(&self) -> Res<Vec<NodeInfo>> {
         let mut nodes: Vec<NodeInfo> = rows::all(self.db, "node")?;
         nodes.retain(NodeInfo::is_member);
         Ok(nodes)
     }
 
-    /// Writes a node without a check or a line.
+    /// Writes a node without validation or an audit entry.
     pub(super) fn write_node(&mut self, node: &NodeInfo) -> Res<()> {
         facts::given(self.db, Fact::LastNode, node.id)?;
         self.effect.configuration = true;
@@ -83,7 +83,7 @@ impl Step<'_> {
         Ok(rows::put(self.db, "node", id, node)?)
     }
 
-    /// [`crate::Change::PutNodeV1`].
+    /// Applies [`crate::Change::PutNodeV1`].
     pub(super) fn put_node_v1(&mut self, old: NodeInfoV1) -> Res<()> {
         let node = match rows::node(self.db, old.id)? {
             Some(before) => NodeInfo { host: old.host, site: old.site, ..before },
@@ -92,7 +92,7 @@ impl Step<'_> {
         self.put_node(node)
     }
 
-    /// [`crate::Change::PutNode`].
+    /// Applies [`crate::Change::PutNode`].
     pub(super) fn put_node(&mut self, mut node: NodeInfo) -> Res<()> {
         check_node(&mut node)?;
         let before = rows::node(self.db, node.id)?;
@@ -113,13 +113,14 @@ impl Step<'_> {
         self.write_node(&node)
     }
 
-    /// Host name and key belong to one node.
+    /// Refuses a host name or key that belongs to another node.
     pub(super) fn check_identity(&self, node: &NodeInfo) -> Res<()> {
         for other in rows::all::<NodeInfo>(self.db, "node")? {
             if other.id == node.id {
                 continue;
             }
-            // first the key: a member that comes back for a certificate has its own host name, too
+            // The key is checked first, because a member that rejoins to obtain a certificate also
+            // matches its own host name.
             if !node.key.is_empty() && other.key == node.key {
                 return Err(ChangeRefusal::KeyTaken(other.id).into());
             }
@@ -131,7 +132,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::NodeReport`].
+    /// Applies [`crate::Change::NodeReport`].
     pub(super) fn node_report(
         &mut self,
         id: u64,
@@ -164,7 +165,7 @@ impl Step<'_> {
         self.write_node(&node)
     }
 
-    /// [`crate::Change::SetSite`].
+    /// Applies [`crate::Change::SetSite`].
     pub(super) fn set_site(&mut self, id: u64, to: &str) -> Res<()> {
         let mut node = self.member(id)?;
         let to = site(to)?;
@@ -179,7 +180,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::SetNodeState`].
+    /// Applies [`crate::Change::SetNodeState`].
     pub(super) fn set_node_state(&mut self, id: u64, state: NodeState) -> Res<()> {
         let mut node = self.member(id)?;
         if node.state == state {
@@ -202,7 +203,7 @@ impl Step<'_> {
         self.write_node(&node)
     }
 
-    /// [`crate::Change::SetLevel`].
+    /// Applies [`crate::Change::SetLevel`].
     pub(super) fn set_level(&mut self, level: u32) -> Res<()> {
         let agreed = facts::level(self.db)?;
         if level == agreed {
@@ -214,7 +215,7 @@ impl Step<'_> {
         }
         let mut members = self.members()?;
         if let [only] = members.as_mut_slice() {
-            // whoever proposes is this node, and knows the level that it names
+            // The only member must be the proposer, so it supports the level that it proposes.
             only.level = only.level.max(level);
             let only = only.clone();
             self.write_node(&only)?;
@@ -239,7 +240,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Change::RemoveNode`].
+    /// Applies [`crate::Change::RemoveNode`].
     pub(super) fn remove_node(&mut self, id: u64, force: bool) -> Res<()> {
         let mut node = match self.member(id) {
             Err(super::step::Stop::Refused(ChangeRefusal::NodeRemoved(_))) => return Ok(()),
@@ -293,7 +294,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The mailboxes of a lost store begin anew in other stores: where a move has left something of them, or empty.
+    /// Reassigns the mailboxes of a lost store. Each goes to the store in which a move left a copy,
+    /// or starts empty in the least loaded store.
     fn begin_anew(&mut self, lost: StoreId) -> Res<()> {
         let heirs = self.heirs(lost)?;
         self.lose_kept(lost, &heirs)?;

@@ -1,4 +1,4 @@
-//! Reading and writing objects as rows. No decisions here.
+//! Reads and writes objects as database rows. This module performs no validation.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ use crate::{
 
 type Result<T> = std::result::Result<T, MachineError>;
 
-/// Number of a kind in the `kind` column.
+/// Returns the value of the `kind` column.
 fn kind_number(kind: &Kind) -> u8 {
     match kind {
         Kind::User(_) => 1,
@@ -25,7 +25,7 @@ fn kind_number(kind: &Kind) -> u8 {
     }
 }
 
-/// Rights that an account itself has or gives.
+/// Returns the rights that a user has directly or that a group grants.
 pub(crate) fn own_rights(account: &Account) -> Rights {
     match &account.kind {
         Kind::User(user) => user.rights,
@@ -45,7 +45,7 @@ fn object<T: Row>(
     row.map(|data| decode(table, &data)).transpose()
 }
 
-/// All objects of a table, in the order of their keys.
+/// Reads all objects of a table, in key order.
 pub(crate) fn all<T: Row>(db: &Connection, table: &str) -> Result<Vec<T>> {
     let mut statement = db.prepare(&format!("select data from {table} order by id"))?;
     let mut rows = statement.query([])?;
@@ -56,7 +56,7 @@ pub(crate) fn all<T: Row>(db: &Connection, table: &str) -> Result<Vec<T>> {
     Ok(objects)
 }
 
-/// Writes an object with a single key column `id`.
+/// Writes an object to a table whose only key column is `id`.
 pub(crate) fn put<T: Row>(
     db: &Connection,
     table: &str,
@@ -98,18 +98,16 @@ pub(crate) fn mailbox_move(db: &Connection, id: u128) -> Result<Option<crate::Ma
     object(db, "move", "select data from move where id = ?", id.to_be_bytes().as_slice())
 }
 
-/// Whether a table has any row.
 pub(crate) fn any(db: &Connection, table: &str) -> Result<bool> {
     let sql = format!("select exists (select 1 from {table})");
     Ok(db.prepare_cached(&sql)?.query_row([], |row| row.get(0))?)
 }
 
-/// An id column.
 fn id(data: &[u8]) -> Result<Uuid> {
     Uuid::from_slice(data).map_err(|e| MachineError::Corrupt(format!("id column: {e}")))
 }
 
-/// Ids from the first column of a query.
+/// Returns the account ids in the first column of a query.
 pub(crate) fn ids(
     db: &Connection,
     sql: &str,
@@ -124,19 +122,19 @@ pub(crate) fn ids(
     Ok(found)
 }
 
-/// The account of a source by its key there.
+/// Finds a mapped account by its key in the source.
 pub(crate) fn mapped(db: &Connection, source: SourceId, key: &[u8]) -> Result<Option<AccountId>> {
     let sql = "select id from account where source = ? and source_key = ?";
     Ok(ids(db, sql, params![source.0.as_bytes(), key])?.into_iter().next())
 }
 
-/// Who holds a claim.
+/// Returns the account that holds a claim.
 pub(crate) fn claimant(db: &Connection, claim: &Claim) -> Result<Option<AccountId>> {
     let sql = "select account from claim where space = ? and key = ?";
     Ok(ids(db, sql, params![claim.space as u8, claim.key])?.into_iter().next())
 }
 
-/// Writes the account's row and those of its members. Claims are the caller's.
+/// Writes the account's row and its membership rows. The caller must update the claims.
 pub(crate) fn put_account(db: &Connection, account: &Account) -> Result<()> {
     let (source, key) = match &account.origin {
         Origin::Local => (None, None),
@@ -176,7 +174,7 @@ fn put_members(db: &Connection, group: AccountId, members: &[AccountId]) -> Resu
     Ok(())
 }
 
-/// Removes everything that is kept of an account, its claims and memberships included.
+/// Removes all rows of an account, including its claims and memberships.
 pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> {
     super::mailboxes::forget(db, account)?;
     for sql in [
@@ -193,7 +191,7 @@ pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> 
     Ok(())
 }
 
-/// Addresses of a mapped account that do not come from its source.
+/// Returns the addresses of a mapped account that do not come from its source.
 pub(crate) fn kept(db: &Connection, account: AccountId) -> Result<Vec<String>> {
     let mut statement =
         db.prepare_cached("select address from kept where account = ? order by address")?;
@@ -201,7 +199,7 @@ pub(crate) fn kept(db: &Connection, account: AccountId) -> Result<Vec<String>> {
     Ok(rows.collect::<rusqlite::Result<_>>()?)
 }
 
-/// The same of all accounts that have some.
+/// Returns the extra addresses of all accounts that have any.
 pub(crate) fn all_kept(db: &Connection) -> Result<HashMap<AccountId, Vec<String>>> {
     let mut statement =
         db.prepare("select account, address from kept order by account, address")?;
@@ -214,7 +212,7 @@ pub(crate) fn all_kept(db: &Connection) -> Result<HashMap<AccountId, Vec<String>
     Ok(kept)
 }
 
-/// Replaces [`kept`].
+/// Replaces the [`extra_addresses`] of an account.
 pub(crate) fn put_kept(db: &Connection, account: AccountId, addresses: &[String]) -> Result<()> {
     db.prepare_cached("delete from kept where account = ?")?.execute([account.0.as_bytes()])?;
     for address in addresses {
@@ -226,7 +224,8 @@ pub(crate) fn put_kept(db: &Connection, account: AccountId, addresses: &[String]
 
 impl DomainNames for Connection {
     fn domain_named(&self, name: &str) -> Option<DomainId> {
-        // an error shows again, and is reported, with the next statement of the same command
+        // A database error is ignored here, because it recurs and is reported at the command's next
+        // statement.
         let sql = "select domain from domain_name where name = ?";
         let data: Vec<u8> =
             self.prepare_cached(sql).ok()?.query_row([name], |row| row.get(0)).ok()?;

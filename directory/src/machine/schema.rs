@@ -1,18 +1,18 @@
-//! Tables of the domain database, and how objects become rows.
+//! The tables of the domain database, and the encoding of objects as rows.
 //!
-//! An object is one row: its key columns, and the object itself as a version byte and postcard. A new shape of an
-//! object gets a new version byte; old ones stay readable.
+//! Each object is one row that holds its key columns and the object itself, encoded as a version
+//! byte followed by postcard. A new format gets a new version byte, and old formats stay readable.
 
 use posthouse_cluster::{MachineError, sqlite::Migration};
 use serde::{Serialize, de::DeserializeOwned};
 
-/// An object that is kept as a row.
+/// An object that is stored as a row.
 pub(crate) trait Row: Serialize + DeserializeOwned {
-    /// Version of the shape that is written now. The release that raises it goes on writing the old shape where that can hold the row,
-    /// so that the release before can go on with the data.
+    /// The format version that is currently written. A release that raises it must keep writing the
+    /// old format for rows that fit it, so that the previous release can still use the data.
     const VERSION: u8 = 1;
 
-    /// Reads an older shape; `None` if that version is unknown.
+    /// Decodes an older format. Returns `None` if the version is unknown.
     fn older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
         let _ = (version, data);
         None
@@ -42,7 +42,7 @@ impl Row for crate::StoreInfo {
     }
 }
 
-/// The schema, step by step. Never change a step that was released: add one.
+/// The schema migrations. Never change a released migration; add a new one.
 pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Changes("
     create table domain (id blob primary key, data blob not null) without rowid;
@@ -111,13 +111,13 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
 "),
 ];
 
-/// An object as bytes of a row.
+/// Encodes an object with its version byte.
 pub(crate) fn encode<T: Row>(value: &T) -> Result<Vec<u8>, MachineError> {
     postcard::to_extend(value, vec![T::VERSION])
         .map_err(|e| MachineError::Corrupt(format!("object cannot be written: {e}")))
 }
 
-/// An object from the bytes of a row of `table`.
+/// Decodes an object from a row of `table`.
 pub(crate) fn decode<T: Row>(table: &str, row: &[u8]) -> Result<T, MachineError> {
     let corrupt = |what: String| MachineError::Corrupt(format!("row of table {table}: {what}"));
     let Some((&version, data)) = row.split_first() else { return Err(corrupt("empty".into())) };

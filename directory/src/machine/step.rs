@@ -1,4 +1,4 @@
-//! One command on its way through the state machine.
+//! The context, effects and errors of one command in the state machine.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,12 @@ use rusqlite::Connection;
 
 use crate::{AccountId, Actor, ChangeRefusal, Collision, Joined, Space};
 
-/// Why a handler ends early.
+/// The reason why a command handler failed.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// The command is refused; its effect is rolled back and the refusal is the answer.
+    /// The command is refused. Its effects are rolled back, and the refusal becomes the response.
     Refused(ChangeRefusal),
-    /// The machine cannot go on.
+    /// The state machine cannot continue.
     Broken(MachineError),
 }
 
@@ -36,27 +36,26 @@ impl From<rusqlite::Error> for Stop {
     }
 }
 
-/// What commands changed, so that the index can follow.
+/// The objects that commands changed, from which the index is updated.
 #[derive(Debug, Default)]
 pub(crate) struct Effect {
     pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) domains: bool,
     pub(crate) configuration: bool,
-    /// Moves of mailboxes that changed or were forgotten.
+    /// The mailbox moves that were changed or pruned.
     pub(crate) moves: BTreeSet<u128>,
-    /// What the node that joined became.
+    /// The ids assigned to a node that joined.
     pub(crate) joined: Option<Joined>,
     pub(crate) ephemerals: BTreeSet<(String, Vec<u8>)>,
     pub(crate) documents: BTreeSet<(Space, Vec<u8>)>,
     pub(crate) collisions: Vec<Collision>,
-    /// A name or address became free: degraded accounts may have it now.
+    /// Whether a name or address became free, so that degraded accounts should be retried.
     pub(crate) freed: bool,
-    /// Lines for the audit log.
     pub(crate) lines: Vec<String>,
 }
 
 impl Effect {
-    /// Adds what a later command changed.
+    /// Adds the effects of a later command.
     pub(crate) fn merge(&mut self, other: Self) {
         self.accounts.extend(other.accounts);
         self.ephemerals.extend(other.ephemerals);
@@ -67,10 +66,10 @@ impl Effect {
     }
 }
 
-/// What a handler works with.
+/// The state that is passed to a command handler.
 pub(crate) struct Step<'a> {
     pub(crate) db: &'a Connection,
-    /// Number of the proposal: random.
+    /// The proposal's random id.
     pub(crate) proposal: u128,
     pub(crate) at: Timestamp,
     pub(crate) actor: &'a Actor,
@@ -78,7 +77,7 @@ pub(crate) struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// Adds a line to the audit log.
+    /// Adds an entry to the audit log.
     pub(crate) fn say(&mut self, text: impl Into<String>) {
         self.effect.lines.push(text.into());
     }

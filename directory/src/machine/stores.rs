@@ -1,4 +1,4 @@
-//! Changes of stores.
+//! Applies changes to stores.
 
 use super::{
     facts::{self, Fact},
@@ -12,13 +12,13 @@ fn invalid(text: impl Into<String>) -> ChangeRefusal {
 }
 
 impl Step<'_> {
-    /// The store, or a refusal.
+    /// Returns the store, or refuses the change if it does not exist.
     pub(super) fn existing_store(&self, id: StoreId) -> Res<StoreInfo> {
         rows::store(self.db, id)?
             .ok_or_else(|| ChangeRefusal::NotFound(format!("store {}", id.0)).into())
     }
 
-    /// A store that mailboxes may be put into, or a refusal.
+    /// Returns the store, or refuses the change unless the store accepts mailboxes.
     pub(super) fn usable_store(&self, id: StoreId) -> Res<StoreInfo> {
         let store = self.existing_store(id)?;
         if !store.takes() {
@@ -28,14 +28,14 @@ impl Step<'_> {
         Ok(store)
     }
 
-    /// Writes a store without a check or a line.
+    /// Writes a store without validation or an audit entry.
     pub(super) fn write_store(&mut self, store: &StoreInfo) -> Res<()> {
         facts::given(self.db, Fact::LastStore, store.id.0)?;
         self.effect.configuration = true;
         Ok(rows::put(self.db, "store", mailboxes::column(store.id)?, store)?)
     }
 
-    /// [`crate::Change::PutStore`].
+    /// Applies [`crate::Change::PutStore`].
     pub(super) fn put_store(&mut self, mut store: StoreInfo) -> Res<()> {
         i64::try_from(store.id.0).map_err(|_| invalid("the number is too large"))?;
         if store.id.0 == 0 {
@@ -56,7 +56,7 @@ impl Step<'_> {
         }
         let present = before.as_ref().map_or(&[][..], |store| &store.replicas);
         for id in &store.replicas {
-            // on a new cluster stores may be put before their nodes
+            // In a new cluster, stores may be written before their nodes.
             match rows::node(self.db, *id)? {
                 Some(node) if !node.is_member() => {
                     return Err(ChangeRefusal::NodeRemoved(*id).into());
@@ -81,7 +81,7 @@ impl Step<'_> {
         self.write_store(&store)
     }
 
-    /// [`crate::Change::RetireStore`].
+    /// Applies [`crate::Change::RetireStore`].
     pub(super) fn retire_store(&mut self, id: StoreId) -> Res<()> {
         let mut store = self.existing_store(id)?;
         if store.retired {
@@ -97,7 +97,7 @@ impl Step<'_> {
         self.write_store(&store)
     }
 
-    /// [`crate::Change::RemoveStore`].
+    /// Applies [`crate::Change::RemoveStore`].
     pub(super) fn remove_store(&mut self, id: StoreId) -> Res<()> {
         let store = self.existing_store(id)?;
         let mailboxes = mailboxes::number(self.db, id)? + self.kept_in(id)?.len() as u64;

@@ -1,4 +1,5 @@
-//! Accounts from sources: what cannot be had is left out and reported, account by account.
+//! Applies source syncs. A name or address that an account cannot have is omitted and reported for
+//! that account, instead of failing the batch.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +22,14 @@ use crate::{
     name,
 };
 
-/// Most degraded accounts that are tried again after one command.
+/// The maximum number of degraded accounts that are retried after one command.
 const MAX_MENDED: usize = 1_000;
-/// Agreed level from which on what was decided here stays, also where a source's word is older than the decision.
+/// The cluster level from which local decisions are preserved, even when source data that predates
+/// the decision is applied.
 const DECISIONS_STAY: u32 = 5;
 
 impl Step<'_> {
-    /// [`crate::Change::Sync`].
+    /// Applies [`crate::Change::Sync`].
     pub(super) fn sync(&mut self, batch: SyncBatch) -> Res<()> {
         let Some(mut source) = rows::source(self.db, batch.source)? else {
             return Err(ChangeRefusal::NotFound("source".into()).into());
@@ -60,7 +62,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Gives every upsert the id that its key is known by, and corrects the members of groups.
+    /// Gives each upsert the id of the existing account with the same key, and rewrites group
+    /// members accordingly.
     fn settle_ids(&self, source: SourceId, upserts: &mut [Account]) -> Res<()> {
         let mut moved: BTreeMap<AccountId, AccountId> = BTreeMap::new();
         for account in &mut *upserts {
@@ -96,14 +99,15 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Whether an account of the source is known by another key from now on: the account for reading sees another attribute of it.
+    /// Returns whether `id` is an existing account of this source whose key has changed, which
+    /// happens when the bind account sees a different key attribute.
     fn has_new_key(&self, source: SourceId, id: AccountId) -> Res<bool> {
         let known = rows::account(self.db, id)?;
         let is_its = |account: &Account| matches!(account.origin, Origin::Mapped { source: of, .. } if of == source);
         Ok(facts::level(self.db)? >= NAMES_LEVEL && known.as_ref().is_some_and(is_its))
     }
 
-    /// Makes one mapped account or brings it up to date, degraded where it must be.
+    /// Creates or updates one mapped account, and degrades it if necessary.
     fn upsert(&mut self, wanted: Account) -> Res<()> {
         if rows::domain(self.db, wanted.domain)?.is_none() {
             return Err(ChangeRefusal::NotFound("domain".into()).into());
@@ -129,7 +133,8 @@ impl Step<'_> {
         check::check_rest(&mut account, self.db)?;
         let given = given_places(&account, self.db);
         if let Some(before) = &before {
-            // what this one only keeps is another's as soon as the source gives it to him
+            // A new extra address can go to another account as soon as the source assigns it to
+            // that account.
             if self.merge(before, &mut account)? {
                 self.effect.freed = true;
             }
@@ -144,7 +149,8 @@ impl Step<'_> {
         self.report(&wanted, problems)
     }
 
-    /// The name of the source, or a stand-in where it is not valid or belongs to another.
+    /// Normalises the name from the source, or substitutes a placeholder if the name is invalid or
+    /// taken.
     fn choose_name(&self, account: &mut Account, problems: &mut Vec<String>) -> Res<()> {
         let problem = match check::account_name(account) {
             None => Some(format!("{:?} is not a valid name", account.name)),
@@ -162,7 +168,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Who else has the account's name, in words.
+    /// Returns an error text if another account has this account's name.
     fn name_owner(&self, account: &Account) -> Res<Option<String>> {
         let space = match account.kind {
             Kind::User(_) if facts::level(self.db)? >= NAMES_LEVEL => Space::UserName,
@@ -179,7 +185,8 @@ impl Step<'_> {
         }
     }
 
-    /// Takes over what the source does not know, and keeps old addresses working. Whether there are more of these than before.
+    /// Preserves the data that the source does not provide, and keeps former addresses working.
+    /// Returns whether the account gained extra addresses.
     fn merge(&mut self, before: &Account, account: &mut Account) -> Res<bool> {
         let known = rows::kept(self.db, account.id)?;
         let mut kept = known.clone();
@@ -201,7 +208,9 @@ impl Step<'_> {
         kept.sort_unstable();
         kept.dedup();
         kept.truncate(check::MAX_ADDRESSES);
-        // a photo comes with the account as it is here, which does not say who gave the addresses
+        // A photo update carries the locally stored account, whose addresses do not reveal whether
+        // they came from the source. Extra addresses are therefore pruned only if the addresses
+        // changed.
         if by_name && account.addresses != before.addresses {
             let own = account.domain;
             let given: Vec<_> =
@@ -236,8 +245,9 @@ impl Step<'_> {
         Ok(more)
     }
 
-    /// Leaves out addresses and names that belong to others. `given` are the places that the source gives the account: what others
-    /// only keep from earlier is not theirs any more.
+    /// Removes the addresses and names that belong to other accounts. `assigned` lists the
+    /// addresses that the source assigns to the account, which take precedence over other accounts'
+    /// extra addresses.
     fn leave_out_taken(
         &mut self,
         account: &mut Account,
@@ -246,7 +256,7 @@ impl Step<'_> {
     ) -> Res<()> {
         let level = facts::level(self.db)?;
         let by_name = level >= NAMES_LEVEL;
-        // a stand-in is disabled: nobody's mail goes there
+        // A user with a placeholder name is disabled and must not take over another account's mail.
         let is_real =
             !matches!(account.kind, Kind::User(_)) || name::local(&account.name).is_some();
         for claim in claims(account, self.db, level) {
@@ -268,7 +278,8 @@ impl Step<'_> {
                     .retain(|a| self.key_of(a, domain).as_ref() != Some(&claim.key)),
             }
         }
-        // whose name is somebody's address, and who has no other, gets no mail: an administrator should know
+        // A user whose name is another account's address, and who has no other address, receives no
+        // mail. The administrator needs to know this.
         if by_name
             && account.addresses.is_empty()
             && let Some(place) = implied_place(account, &given_places(account, self.db))
@@ -276,7 +287,8 @@ impl Step<'_> {
         {
             let key = mail_key(place.0, &place.1);
             let mail = Claim { space: Space::Mail, key: key.clone() };
-            // who has left needs it less; of two who have, neither needs it
+            // An active user takes precedence over a leaver. If both are leavers, the address stays
+            // with its current owner.
             let needs_more =
                 is_real && account.state.is_in_use() && !self.existing(owner)?.state.is_in_use();
             if !needs_more || !self.take_back(owner, &mail, account)? {
@@ -287,7 +299,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Who was given a place, so that the user who is called so does not have it. A group that was made here has it beside him.
+    /// Returns the account to which an address is assigned, which denies the address to the user of
+    /// that name. A local group does not count, because it shares the address with the user.
     fn given_to(
         &self,
         (domain, local): &(DomainId, String),
@@ -305,7 +318,8 @@ impl Step<'_> {
         Ok(None)
     }
 
-    /// Tells of users who are called like one of these places and have no other address: they get no mail any more.
+    /// Reports the mapped users whose name matches one of `assigned` and who have no other address,
+    /// because they now receive no mail.
     fn tell_of_namesakes(&mut self, given: &[(DomainId, String)], but: AccountId) -> Res<()> {
         for place in given {
             let claim = Claim { space: Space::UserName, key: mail_key(place.0, &place.1) };
@@ -325,7 +339,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The key of an address in a domain of ours.
+    /// Returns the claim key of an address in a local domain.
     fn key_of(&self, address: &str, domain: DomainId) -> Option<String> {
         match place(address, domain, self.db)? {
             Place::Ours(domain, local) => Some(mail_key(domain, &local)),
@@ -333,11 +347,12 @@ impl Step<'_> {
         }
     }
 
-    /// Takes an address from a mapped account that only keeps it, an old one or one that was added here, or that its source does not have any
-    /// more. False if its own source gives it to it, or if it is no mapped one.
+    /// Takes an address away from a mapped account that has it only as an extra address, or that
+    /// its source has disabled or removed. Returns false if the owner is not mapped, or is active
+    /// and has the address from its source.
     fn take_back(&mut self, owner: AccountId, claim: &Claim, taker: &Account) -> Res<bool> {
         let before = self.existing(owner)?;
-        // the source may still list addresses of who has left
+        // The source may still list the addresses of a leaver.
         if before.state.is_in_use() && !taker.state.is_in_use() {
             return Ok(false);
         }
@@ -348,7 +363,7 @@ impl Step<'_> {
         let mut kept = rows::kept(self.db, owner)?;
         let known = kept.len();
         kept.retain(|address| !is_it(address));
-        // of two who have it there, whoever is still in use
+        // If the source lists the address for both accounts, the one that is still in use gets it.
         let has_left = is_mapped(&before)
             && !before.state.is_in_use()
             && !before.state.is_decided_here(&self.known_problems(owner)?)
@@ -359,13 +374,13 @@ impl Step<'_> {
         let mut account = before.clone();
         account.addresses.retain(|address| !is_it(address));
         rows::put_kept(self.db, owner, &kept)?;
-        // claims that are older than the domains must not keep anybody in
+        // Conflicts over claims that predate the current domains must not block the write.
         self.leave_out_taken(&mut account, &[], &mut Vec::new())?;
         self.write(Some(&before), account)?;
         Ok(true)
     }
 
-    /// Remembers or forgets that an account is degraded.
+    /// Records that an account is degraded, or clears the record if `problems` is empty.
     fn report(&mut self, wanted: &Account, problems: Vec<String>) -> Res<()> {
         let id = wanted.id;
         let known = self.known_problems(id)?;
@@ -409,7 +424,7 @@ impl Step<'_> {
         Ok(decode::<Degraded>("degraded", &row)?.collision.problems)
     }
 
-    /// A source's account is gone there: it stays here, disabled.
+    /// Disables an account that has been removed from its source. The account itself is kept.
     pub(super) fn disable_mapped(
         &mut self,
         source: SourceId,
@@ -429,16 +444,17 @@ impl Step<'_> {
         let mut account = before.clone();
         check::check_state(&State::Disabled(cause.clone()))?;
         account.state = State::Disabled(cause);
-        // his addresses may have been given to somebody else
+        // The source may have assigned the account's addresses to another account.
         if facts::level(self.db)? >= NAMES_LEVEL {
             self.effect.freed = true;
-            // claims that are older than the domains must not keep anybody in
+            // Conflicts over claims that predate the current domains must not prevent disabling the
+            // account.
             self.leave_out_taken(&mut account, &[], &mut Vec::new())?;
         }
         self.write(Some(&before), account)
     }
 
-    /// Names became free: degraded accounts may have them now.
+    /// Retries the degraded accounts after names or addresses have become free.
     pub(super) fn mend(&mut self) -> Res<()> {
         for degraded in degraded(self.db)?.into_iter().take(MAX_MENDED) {
             self.upsert(degraded.wanted)?;
@@ -447,17 +463,16 @@ impl Step<'_> {
     }
 }
 
-/// A row of the table of degraded accounts.
+/// A row of the `degraded` table.
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(crate) struct Degraded {
     pub(crate) collision: Collision,
-    /// The account as the source has it.
+    /// The account as the source defines it.
     wanted: Account,
 }
 
 impl Row for Degraded {}
 
-/// All degraded accounts.
 pub(crate) fn degraded(db: &rusqlite::Connection) -> Res<Vec<Degraded>> {
     let mut statement = db.prepare_cached("select data from degraded order by account")?;
     let mut found = statement.query([])?;
@@ -468,7 +483,8 @@ pub(crate) fn degraded(db: &rusqlite::Connection) -> Res<Vec<Degraded>> {
     Ok(all)
 }
 
-/// The state after a source's word, which may be older than what was decided here: that a user who left is disabled, or enabled again.
+/// Returns the state of an account after a sync. The source data may predate a local decision to
+/// disable or re-enable the user, in which case the local state is kept.
 fn settled(before: &State, wanted: State, problems: &[String]) -> State {
     let without_problem = |state: State| match state {
         State::Disabled(cause) if problems.contains(&cause) => State::Enabled,
@@ -479,7 +495,7 @@ fn settled(before: &State, wanted: State, problems: &[String]) -> State {
     if decided { before } else { wanted }
 }
 
-/// A name that nobody can ask for: `~` is not allowed in names.
+/// Returns a placeholder name that no account can claim, because `~` is not allowed in names.
 fn stand_in(account: &Account) -> String {
     let tail = account.id.0.simple().to_string().split_off(24);
     let mut name: String = name::fold(&account.name)
@@ -490,7 +506,8 @@ fn stand_in(account: &Account) -> String {
     format!("{name}~{tail}")
 }
 
-/// The user's account as it was, if it had another real name or domain.
+/// Returns the previous version of a user whose name or domain has changed, unless the old name was
+/// a placeholder.
 fn renamed_from(before: &Account, account: &Account) -> Option<Account> {
     let differs = before.name != account.name || before.domain != account.domain;
     let real = name::local(&before.name).is_some();

@@ -196,7 +196,7 @@ fn the_last_full_administrator_stays() {
     assert_eq!(lab.run(Change::SetRights { account: root, rights: Rights::ReadOnly }), last);
     assert_eq!(lab.run(Change::PutAccount(Box::new(user(10, "root", &[])))), last);
     assert_eq!(lab.live.index.read().rights(root), Rights::Full, "nothing was changed");
-    // rights by nested groups in a circle
+    // The rights are inherited through nested groups that form a cycle.
     lab.ok(Change::SetRights { account: outer, rights: Rights::Full });
     assert_eq!(lab.live.index.read().rights(anna), Rights::Full);
     lab.ok(Change::RemoveAccount(root));
@@ -210,7 +210,7 @@ fn the_last_full_administrator_stays() {
     ] {
         assert_eq!(lab.run(change.clone()), last, "{change:?}");
     }
-    // one step that swaps administrators is fine
+    // Replacing the last administrator in one atomic change is allowed.
     lab.ok(Change::All(vec![
         Change::RemoveAccount(anna),
         Change::PutAccount(Box::new(admin(14, "new"))),
@@ -478,7 +478,7 @@ fn two_who_change_a_group_at_once_do_not_undo_each_other() {
     lab.ok(edit(&[11], &[10]));
     assert_eq!(members(&lab), [id(11), id(12)], "nothing to do");
 
-    // whoever replaces the whole group names what he saw of it
+    // Replacing the whole group requires a precondition on the version that was read.
     let unchanged = Change::Unchanged { account: team, changed: read.changed };
     let put = Change::PutAccount(Box::new(read));
     let refusal = lab.run(Change::All(vec![unchanged, put.clone()])).unwrap_err();
@@ -549,7 +549,7 @@ fn mail_limits_hold_for_users_and_members_and_go_with_the_account() {
     assert_eq!(lab.live.index.read().mail_limits(id(10)), own);
     lab.ok(Change::RemoveAccount(id(10)));
     assert_eq!(lab.live.index.read().own_mail_limits(id(10)), MailLimits::default());
-    // what was written will always have to be read
+    // The stored JSON format must stay readable.
     lab.ok(Change::PutDocument {
         space: Space::MailLimits,
         key: id(11).0.as_bytes().to_vec(),

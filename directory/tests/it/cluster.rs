@@ -1,4 +1,4 @@
-//! The directory on three nodes of this process, with lines that can be cut.
+//! Tests the directory on three in-process nodes, over a network that can be partitioned.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,7 @@ use tempfile::TempDir;
 
 type Handlers = BTreeMap<(NodeId, Service), Arc<dyn Handler>>;
 
-/// All lines, and who is cut off.
+/// The in-process network, with the set of isolated nodes.
 #[derive(Clone, Default)]
 struct Lines {
     handlers: Arc<Mutex<Handlers>>,
@@ -166,7 +166,7 @@ async fn any_node_changes_and_without_a_majority_a_node_only_reads_and_says_so()
     assert!(text.contains(&reason) && reason.starts_with("this node"), "{reason}");
     assert!(alone.domain_named("two.test").is_some(), "reading goes on");
 
-    // the others go on, and the one that was cut off catches up by itself
+    // The other nodes continue, and the isolated node catches up automatically after it reconnects.
     until("a leader", || cluster.directory(2).has_quorum()).await;
     cluster.directory(2).change(actor(), Change::PutDomain(domain("four.test"))).await.unwrap();
     cluster.lines.off.lock().clear();

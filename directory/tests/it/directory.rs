@@ -1,4 +1,4 @@
-//! The directory on a real node with a real log.
+//! Tests the directory on a real node with a real Raft log.
 
 use std::{path::Path, time::Duration};
 

@@ -1,6 +1,6 @@
-//! The pages that are built into the program. A checkout has them in `node/web/dist` (`make web`); elsewhere, as with
-//! `cargo install --git`, they are made here, which needs Node.js and npm. Without them the program works all the same, and one page
-//! says how to get the others.
+//! Embeds the web UI in the binary. A checkout has the built UI in `node/web/dist` (`make web`).
+//! Otherwise, as with `cargo install --git`, this script builds it, which requires Node.js and npm.
+//! Without them the server still works, and a placeholder page explains how to get the web UI.
 
 use std::{
     env, fs,
@@ -10,21 +10,21 @@ use std::{
 };
 
 const WEB: &str = "../../web";
-/// A page of the guide that the pages show.
+/// The page of the guide that the web UI displays.
 const GUIDE: &str = "../../../docs/guide/troubleshooting-sign-on.md";
-/// Oldest Node.js that builds them; `node/web/package.json` says the same.
+/// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
 const NODE: (u32, u32) = (20, 19);
 
 fn main() -> Result<()> {
     println!("cargo::rustc-check-cfg=cfg(pages, values(\"checkout\", \"made\", \"missing\"))");
     let built = Path::new(WEB).join("dist");
-    // a page alone was put there by an older build without Node.js
+    // An `index.html` without assets is a placeholder left by an earlier build without Node.js.
     if built.join("index.html").exists() && built.join("assets").exists() {
         println!("cargo::rerun-if-changed={}", built.display());
         println!("cargo::rustc-cfg=pages=\"checkout\"");
         return Ok(());
     }
-    // the whole folder: a build of the checkout appears there
+    // Watch the whole directory, because a build in the checkout writes its output there.
     println!("cargo::rerun-if-changed={WEB}");
     println!("cargo::rerun-if-changed={GUIDE}");
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
@@ -32,7 +32,7 @@ fn main() -> Result<()> {
     let outcome = match make(&out.join("source"), &pages) {
         Ok(()) => "made",
         Err(why) => {
-            // another one may be found next time
+            // A different `PATH` may provide a usable Node.js.
             println!("cargo::rerun-if-env-changed=PATH");
             println!("cargo::warning=Posthouse is built without its web pages: {why}.");
             println!(
@@ -53,7 +53,8 @@ fn main() -> Result<()> {
     fs::write(out.join("pages.rs"), code)
 }
 
-/// Builds the pages from a copy: nothing may be written beside the source.
+/// Builds the web UI from a copy of its sources, because a build script must not write to the
+/// source tree.
 fn make(source: &Path, pages: &Path) -> Result<()> {
     find_node()?;
     let _ = fs::remove_dir_all(source);
@@ -79,7 +80,8 @@ fn find_node() -> Result<()> {
     }
 }
 
-/// Runs a program, and returns what it printed. What it prints must not reach cargo, which reads the output of this one.
+/// Runs a command and returns its standard output. The output is captured because Cargo interprets
+/// whatever this script prints.
 fn run(command: &mut Command) -> Result<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command
@@ -95,7 +97,7 @@ fn run(command: &mut Command) -> Result<String> {
     Err(Error::other(format!("{name} {} failed ({})", words.join(" "), lines.join("; "))))
 }
 
-/// Copies a folder without what was made in it.
+/// Copies a directory recursively, except for `node_modules` and `dist`.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

@@ -45,19 +45,19 @@ const DOMAINS: &[Column] = &[
     ("DESCRIPTION", "description"),
 ];
 
-/// Which fields of what to change.
+/// The objects and fields to change.
 #[derive(Debug, Args)]
 pub(super) struct SetArguments {
-    /// Its name or address.
+    /// Name or address.
     name: String,
-    /// Names of others to change likewise, then fields as `name=value`, as `show --json` has them; a value that is JSON is taken as
-    /// such.
+    /// Further names to change in the same way, followed by fields as `name=value`. Field names are
+    /// those of `show --json`. A value that is valid JSON is parsed as JSON.
     #[arg(required = true, value_name = "FIELD=VALUE")]
     fields: Vec<String>,
 }
 
 impl SetArguments {
-    /// Whom to change, and what.
+    /// Splits the arguments into the names of the objects and the field assignments.
     fn parts(&self) -> (Vec<String>, &[String]) {
         let others = self.fields.iter().take_while(|text| !text.contains('=')).count();
         let (others, fields) = self.fields.split_at_checked(others).unwrap_or_default();
@@ -67,10 +67,10 @@ impl SetArguments {
 
 #[derive(Debug, Args)]
 pub(super) struct ListArguments {
-    /// Only names and addresses that contain this.
+    /// Show only names and addresses that contain this text.
     #[arg(default_value = "")]
     search: String,
-    /// At most so many.
+    /// Maximum number of results.
     #[arg(long, default_value_t = 200)]
     limit: usize,
 }
@@ -81,41 +81,41 @@ pub(super) enum DomainCommand {
     List,
     /// Add a domain.
     Add {
-        /// Its name.
+        /// Domain name.
         name: String,
     },
-    /// Rename a domain; the old name stays as an alias of it.
+    /// Rename a domain. The old name remains as a domain alias.
     Rename {
-        /// Name now.
+        /// Current name.
         name: String,
-        /// Name then.
+        /// New name.
         to: String,
     },
-    /// Let another name stand for a domain.
+    /// Add a domain alias.
     AddAlias {
-        /// The domain.
+        /// Domain name.
         name: String,
-        /// The other name.
+        /// The alias.
         alias: String,
     },
-    /// Say what becomes of the mail of a domain's users who left (disabled, expired), or show it.
+    /// Show or set how mail for a domain's leavers (disabled or expired users) is handled.
     #[command(
         after_help = "Examples:\n  posthouse domain leaver-mail example.com\n  posthouse domain leaver-mail example.com reject\n  posthouse domain leaver-mail example.com --outside true"
     )]
     LeaverMail {
-        /// Its name.
+        /// Domain name.
         name: String,
         #[command(flatten)]
         mail: LeaverArguments,
-        /// Whether mail of leavers may be forwarded to addresses that are not ours.
+        /// Whether mail for leavers may be forwarded to external addresses.
         #[arg(long)]
         outside: Option<bool>,
     },
     /// Change fields of a domain: `description='Branch in Oslo' 'aliases=["example.no"]' primary=true`.
     Set(SetArguments),
-    /// Remove a domain without accounts.
+    /// Remove a domain that has no accounts.
     Remove {
-        /// Its name.
+        /// Domain name.
         name: String,
     },
 }
@@ -127,21 +127,23 @@ pub(super) enum UserCommand {
     List {
         #[command(flatten)]
         list: ListArguments,
-        /// Only users who have not signed on for so many days, and are there as long.
+        /// Show only users who have existed for this many days and have not signed in during that
+        /// time.
         #[arg(long)]
         idle_days: Option<u32>,
     },
-    /// Everything about one user.
+    /// Show the details of a user.
     Show {
         /// Login name or address.
         name: String,
     },
-    /// Add a user. The password is asked for, read, or generated and printed once.
+    /// Add a user. The password is prompted for, read from standard input, or generated and printed
+    /// once.
     #[command(
         after_help = "Examples:\n  posthouse user add anna --display-name 'Anna Berg'\n  posthouse user add bot --generate-password --json"
     )]
     Add(AddUser),
-    /// Make users from a table (CSV). Run again, it makes only those who are missing.
+    /// Import users from a CSV file. Running the command again creates only the missing users.
     #[command(after_help = "\
 The first line names the columns: Name (needed), Password, FullName, Description, MailAddress, Groups, GivenName, Surname,
 Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress; lists in a field are divided by commas.
@@ -150,12 +152,13 @@ Examples:
   posthouse user import staff.csv --template sales --dry-run
   posthouse user import --directory old-ldap.toml --dry-run")]
     Import(ImportArguments),
-    /// Print users, or the members of a group, as a table (CSV) that `user import` and office programs read; without passwords.
+    /// Print users, or the members of a group, as CSV for `user import` or a spreadsheet. Passwords
+    /// are not included.
     #[command(
         after_help = "Examples:\n  posthouse user export > users.csv\n  posthouse user export --group sales > sales.csv"
     )]
     Export(ExportArguments),
-    /// Change fields of a user, or the same fields of several: `person.phone=+49-30-1234 own_domain_only=true`.
+    /// Change fields of one or more users: `person.phone=+49-30-1234 own_domain_only=true`.
     #[command(
         visible_alias = "edit",
         after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=1000000000 person.department=Sales"
@@ -170,34 +173,35 @@ Examples:
         name: String,
         #[command(flatten)]
         password: PasswordSource,
-        /// Let the user choose another one at the next sign-on.
+        /// Require the user to change the password at the next sign-in.
         #[arg(long)]
         must_change: bool,
     },
-    /// Ask a local user for a new password at the next sign-on: the web pages do, mail programs are refused until then.
+    /// Require a local user to change the password at the next sign-in. The web UI prompts for it,
+    /// and mail clients are rejected until then.
     #[command(after_help = "Example:\n  posthouse user must-change anna")]
     MustChange {
         /// Login name or address.
         name: String,
-        /// Ask no longer.
+        /// Cancel the requirement.
         #[arg(long)]
         off: bool,
     },
-    /// Set a local user's photo for the address book, or remove it.
+    /// Set or remove a local user's address book photo.
     #[command(
         after_help = "Examples:\n  posthouse user photo anna anna.jpg\n  posthouse user photo anna --remove"
     )]
     Photo {
         /// Login name or address.
         name: String,
-        /// A JPEG of at most 100 KiB.
+        /// A JPEG file of at most 100 KiB.
         #[arg(required_unless_present = "remove", conflicts_with = "remove")]
         file: Option<std::path::PathBuf>,
-        /// Remove it.
+        /// Remove the photo.
         #[arg(long)]
         remove: bool,
     },
-    /// Say what becomes of a user's mail after leaving (disabled, expired), or show it.
+    /// Show or set how mail is handled after a user has left (is disabled or expired).
     #[command(
         after_help = "Examples:\n  posthouse user leaver-mail anna\n  posthouse user leaver-mail anna forward --to ben --copy\n  posthouse user leaver-mail anna domain"
     )]
@@ -207,27 +211,27 @@ Examples:
         #[command(flatten)]
         mail: LeaverArguments,
     },
-    /// Keep users from signing on. For the mail see `leaver-mail`.
+    /// Prevent users from signing in. See `leaver-mail` for how their mail is handled.
     Disable {
         /// Login names or addresses.
         #[arg(required = true)]
         names: Vec<String>,
-        /// Why, for the log and for administrators.
+        /// The reason, which is logged and shown to administrators.
         #[arg(long, default_value = "")]
         because: String,
     },
-    /// Let disabled users sign on again.
+    /// Allow disabled users to sign in again.
     Enable {
         /// Login names or addresses.
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// End a lock-out after failed sign-ons, and the lock of mail to outside.
+    /// Clear a lockout after failed sign-ins, and lift a block on sending external mail.
     Unlock {
         /// Login name or address.
         name: String,
     },
-    /// Remove a user. The mailbox is kept on disk, unless it is said what becomes of it.
+    /// Remove a user. The mailbox is retained unless an option specifies otherwise.
     #[command(
         after_help = "Examples:\n  posthouse user remove anna --mail-to ben       Ben gets the mailbox as a folder\n  \
                             posthouse user remove anna --mail-to ben --dry-run\n  posthouse user remove anna --with-mailbox"
@@ -239,21 +243,21 @@ Examples:
 pub(super) struct AddUser {
     /// Login name.
     name: String,
-    /// Name as it is shown.
+    /// Display name.
     #[arg(long, default_value = "")]
     display_name: String,
-    /// Domain; the primary one if left out.
+    /// Domain. Defaults to the primary domain.
     #[arg(long)]
     domain: Option<String>,
-    /// Rights: none, own_domain, read_only, full.
+    /// Administrative rights: none, own_domain, read_only or full.
     #[arg(long, default_value = "none")]
     rights: String,
-    /// Template for what is not given here.
+    /// Template that supplies the values not given here.
     #[arg(long)]
     template: Option<String>,
     #[command(flatten)]
     password: PasswordSource,
-    /// Let the user choose another password at the first sign-on.
+    /// Require the user to change the password at the first sign-in.
     #[arg(long)]
     must_change: bool,
 }
@@ -272,35 +276,35 @@ pub(super) struct PasswordSource {
 pub(super) enum GroupCommand {
     /// List groups.
     List(ListArguments),
-    /// A group with its members.
+    /// Show a group and its members.
     Show {
-        /// Name.
+        /// Group name.
         name: String,
     },
     /// Add a group.
     Add {
-        /// Name.
+        /// Group name.
         name: String,
-        /// Local part of its address; without one it gets no mail.
+        /// Local part of the group's address. A group without an address receives no mail.
         #[arg(long)]
         address: Option<String>,
         /// Members: names of users and groups.
         members: Vec<String>,
     },
-    /// Replace the members, or put some in and take some out.
+    /// Replace the members of a group, or add and remove individual members.
     #[command(
         after_help = "Examples:\n  posthouse group members sales anna otto          exactly these two\n  \
                             posthouse group members sales --add eva --remove otto"
     )]
     Members {
-        /// Name.
+        /// Group name.
         name: String,
-        /// All members from now on: names of users and groups.
+        /// The complete new member list: names of users and groups.
         members: Vec<String>,
-        /// Put this one in, and keep the others. Can be given several times.
+        /// Add this member and keep the others. Can be repeated.
         #[arg(long, conflicts_with = "members")]
         add: Vec<String>,
-        /// Take this one out, and keep the others. Can be given several times.
+        /// Remove this member and keep the others. Can be repeated.
         #[arg(long, conflicts_with = "members")]
         remove: Vec<String>,
     },
@@ -309,7 +313,7 @@ pub(super) enum GroupCommand {
     Set(SetArguments),
     /// Remove a group.
     Remove {
-        /// Name.
+        /// Group name.
         name: String,
     },
 }
@@ -325,7 +329,7 @@ pub(super) enum AliasCommand {
     Add {
         /// Name or pattern.
         name: String,
-        /// Where its mail goes.
+        /// Addresses or names that receive the mail.
         #[arg(required = true)]
         targets: Vec<String>,
     },
@@ -564,7 +568,8 @@ pub(super) async fn alias(session: &Session, command: AliasCommand) -> Result<()
     }
 }
 
-/// Sets fields that were given as `name=value`. The node would pass over those that it does not know.
+/// Applies `name=value` assignments to an object. Unknown fields are rejected here, because the
+/// server would silently ignore them.
 pub(super) fn set_fields(object: &mut Value, fields: &[String]) -> Result<()> {
     for field in fields {
         let (key, value) = parse_field(field)?;
@@ -584,7 +589,8 @@ fn parse_field(field: &str) -> Result<(String, Value)> {
     Ok((name.to_owned(), value))
 }
 
-/// Sets a field by its path, such as `person.phone`. Unknown fields are refused.
+/// Sets a field by its dotted path, such as `person.phone`. Fails if the parent object does not
+/// exist.
 fn set(object: &mut Value, path: &str, value: Value) -> Result<()> {
     let (parent, name) = path.rsplit_once('.').unwrap_or(("", path));
     let pointer =
@@ -598,7 +604,7 @@ fn set(object: &mut Value, path: &str, value: Value) -> Result<()> {
 }
 
 impl ListArguments {
-    /// What asks for this list of a kind.
+    /// Returns the API path that lists objects of `kind` with this search text and limit.
     pub(super) fn path(&self, kind: &str) -> String {
         format!("{kind}?search={}&limit={}", encode(&self.search), self.limit)
     }
@@ -630,7 +636,7 @@ impl Session {
         self.print_list(&self.get(&list.path(kind)).await?, columns)
     }
 
-    /// The id of what is called `name`: by name in the primary domain, or by address.
+    /// Looks up the id of an object by its name in the primary domain or by its address.
     pub(super) async fn id(&self, kind: &str, name: &str) -> Result<String> {
         let local = name.split_once('@').map_or(name, |(local, _)| local);
         let found = self.get(&format!("{kind}?search={}&limit=1000", encode(local))).await?;
@@ -643,7 +649,8 @@ impl Session {
             let (own, domain) = (text(item, "name"), text(item, "domain_name"));
             own == wanted || text(item, "mail") == wanted || format!("{own}@{domain}") == wanted
         };
-        // an address may be somebody else's than the user's of that name
+        // An address may belong to someone other than the user of that name, so address matches
+        // take precedence.
         let has_it = |item: &&Value| wanted.contains('@') && text(item, "mail") == wanted;
         let by_address: Vec<_> = items.iter().filter(has_it).collect();
         let by_name = || items.iter().filter(is_it).collect();
@@ -666,7 +673,7 @@ impl Session {
         self.get(&format!("{kind}/{id}")).await
     }
 
-    /// Reads an object, changes it, writes it back.
+    /// Fetches an object, applies `change` and writes the object back.
     pub(super) async fn edit(
         &self,
         kind: &str,
@@ -679,8 +686,8 @@ impl Session {
         self.put(&format!("{kind}/{id}"), &object).await
     }
 
-    /// Does something with each, whatever becomes of the others; says what was done, and of whom it was not. An error if it was not done
-    /// with all.
+    /// Runs `action` for each name, continues after failures and reports each result. Returns an
+    /// error if any action failed.
     async fn each(
         &self,
         names: &[String],
@@ -710,7 +717,7 @@ impl Session {
         bail!("not done for {} of {}: {}", left.len(), names.len(), left.join(", "))
     }
 
-    /// Changes fields of what is called so.
+    /// Changes fields of the named objects.
     pub(super) async fn set(&self, kind: &str, change: &SetArguments) -> Result<()> {
         let (names, fields) = change.parts();
         if fields.is_empty() {
@@ -754,7 +761,8 @@ impl Session {
     }
 }
 
-/// An object as it is read, made into what is written: members of a group are read as objects and written as ids.
+/// Converts an object from the form that the API returns to the form that it accepts: group members
+/// are returned as objects but written as ids.
 fn as_written(mut object: Value) -> Value {
     if let Some(Value::Array(members)) = object.get_mut("members") {
         members.iter_mut().for_each(|member| {
@@ -766,8 +774,9 @@ fn as_written(mut object: Value) -> Value {
     object
 }
 
-/// Fails if a field is after a change as it was before, though something else was wanted: the node passes over what it shows and does
-/// not take. The states are those before, as wanted, and after.
+/// Fails if a field kept its old value although a different one was requested, because the server
+/// silently ignores read-only fields. The tuple holds the object before the change, as requested,
+/// and after the change.
 pub(super) fn check_set(
     kind: &str,
     name: &str,
@@ -796,7 +805,8 @@ pub(super) fn check_set(
     bail!("{text}")
 }
 
-/// Whether the node takes two values for the same: it folds letters and cuts spaces off, and a limit of 0 is none.
+/// Returns whether the server treats two values as equal. It folds case and trims whitespace, and a
+/// limit of 0 means no limit.
 fn same((a, b): (&Value, &Value)) -> bool {
     match (a, b) {
         (Value::Number(limit), Value::Null) | (Value::Null, Value::Number(limit)) => {
@@ -808,7 +818,7 @@ fn same((a, b): (&Value, &Value)) -> bool {
     }
 }
 
-/// How to change what `set` cannot change.
+/// Explains how to change a field that `set` cannot change.
 fn other_way(kind: &str, field: &str, name: &str) -> String {
     match (kind, field) {
         ("users", "enabled" | "disabled_because") => {
@@ -834,7 +844,7 @@ fn other_way(kind: &str, field: &str, name: &str) -> String {
     }
 }
 
-/// Percent-encoding of a query value (RFC 3986 §2.1).
+/// Percent-encodes a query value (RFC 3986 §2.1).
 pub(super) fn encode(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {

@@ -1,4 +1,4 @@
-//! `posthouse appearance`: what the webmail looks like, and what users may do there.
+//! `posthouse appearance`: the appearance of the webmail and the features that users may use.
 
 use std::path::PathBuf;
 
@@ -11,65 +11,66 @@ use super::Session;
 
 #[derive(Debug, Args)]
 pub(super) struct Whose {
-    /// Only for this domain. What it leaves out is taken from what is set for all.
+    /// Apply to this domain only. Fields that the domain does not set are inherited from the global
+    /// settings.
     #[arg(long)]
     domain: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Fields {
-    /// Stands where the product's name would.
+    /// Name that is shown instead of the product name.
     #[arg(long)]
     name: Option<String>,
-    /// The main colour, such as '#1d5888'.
+    /// Primary colour, such as '#1d5888'.
     #[arg(long)]
     colour: Option<String>,
-    /// A line on the sign-on page.
+    /// A notice on the sign-in page.
     #[arg(long)]
     notice: Option<String>,
-    /// A link on the sign-on page and in the menu. May be given several times.
+    /// A link on the sign-in page and in the menu. Can be repeated.
     #[arg(long = "link", value_name = "LABEL=URL")]
     links: Vec<String>,
-    /// A host name whose sign-on page is this domain's. May be given several times.
+    /// A host name that shows this domain's sign-in page. Can be repeated.
     #[arg(long = "host", value_name = "HOST", requires = "domain")]
     hosts: Vec<String>,
-    /// Language of those whose browser asks for none that there is, such as de.
+    /// Fallback language, such as de, for browsers that request no supported language.
     #[arg(long)]
     language: Option<String>,
-    /// Show mail in conversations to those who have not chosen.
+    /// Show mail in conversation view by default.
     #[arg(long)]
     conversations: Option<bool>,
-    /// Take and run users' mail rules.
+    /// Allow users to create and run mail rules.
     #[arg(long)]
     rules: Option<bool>,
-    /// Let their rules pass mail on to other servers.
+    /// Allow users' rules to forward mail to external addresses.
     #[arg(long)]
     forward_outside: Option<bool>,
-    /// Let them see pictures that mail names at other servers.
+    /// Allow users to load remote images in messages.
     #[arg(long)]
     remote_pictures: Option<bool>,
-    /// Let browsers keep mail.
+    /// Allow browsers to store mail for offline use.
     #[arg(long)]
     offline: Option<bool>,
-    /// Largest file that is attached on the pages.
+    /// Maximum size of an attachment in the webmail.
     #[arg(long)]
     max_attachment_mb: Option<u32>,
-    /// Signature of those who have none.
+    /// Default signature for users who have none.
     #[arg(long)]
     signature: Option<String>,
-    /// Longest session, if that is shorter than the setting's.
+    /// Maximum session lifetime. Applies only if it is shorter than the global setting.
     #[arg(long)]
     session_hours: Option<u32>,
-    /// Longest time without a key or a click, if that is shorter than the setting's.
+    /// Idle timeout of a session. Applies only if it is shorter than the global setting.
     #[arg(long)]
     idle_minutes: Option<u32>,
-    /// Set this no longer; named as `show` does. May be given several times.
+    /// Unset this field, named as in the output of `show`. Can be repeated.
     #[arg(long, value_name = "FIELD")]
     unset: Vec<String>,
 }
 
 impl Fields {
-    /// Changes what was named, and leaves the rest.
+    /// Applies the given options to `form` and leaves its other fields unchanged.
     fn apply(self, form: &mut Value) -> Result<()> {
         let Some(form) = form.as_object_mut() else { bail!("the node's answer is not understood") };
         for field in &self.unset {
@@ -109,9 +110,9 @@ impl Fields {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum AppearanceCommand {
-    /// Show what is set.
+    /// Show the current settings.
     Show(Whose),
-    /// Change some of it.
+    /// Change settings.
     #[command(
         after_help = "Examples:\n  posthouse appearance set --name 'Example Mail' --colour '#0b6b3a' --link 'Help desk=tel:+49301234'\n  posthouse appearance set --domain example.com --forward-outside false --unset colour"
     )]
@@ -123,10 +124,10 @@ pub(super) enum AppearanceCommand {
     },
     /// Set or remove the logo.
     Logo {
-        /// A PNG, JPEG or SVG of at most 100 KB.
+        /// A PNG, JPEG or SVG file of at most 100 KB.
         #[arg(required_unless_present = "remove", conflicts_with = "remove")]
         file: Option<PathBuf>,
-        /// Remove it.
+        /// Remove the logo.
         #[arg(long)]
         remove: bool,
         #[command(flatten)]

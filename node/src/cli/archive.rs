@@ -1,4 +1,4 @@
-//! `posthouse archive`: what is archived and for how long, holds, and who may search.
+//! `posthouse archive`: archiving and retention rules, holds and search permissions.
 
 mod search;
 mod verify;
@@ -40,7 +40,7 @@ const HOLDS: &[Column] = &[
 ];
 const SEARCHERS: &[Column] = &[("USER", "user"), ("DOMAINS", "domains")];
 
-/// What can be done with the archive.
+/// Archive commands.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -52,44 +52,47 @@ Examples:
   posthouse archive export case-17.zip --by legal --person anna@
   posthouse archive verify")]
 pub(super) enum ArchiveCommand {
-    /// Show what is archived, and for how long.
+    /// Show which mail is archived, and for how long.
     Rules,
-    /// Archive mail from now on.
+    /// Start archiving mail.
     On {
-        /// Only of these directions.
+        /// Archive only mail in these directions.
         #[arg(value_parser = DIRECTIONS)]
         directions: Vec<String>,
-        /// For this domain; left out: for all that have no rule of their own.
+        /// Apply to this domain. By default, applies to all domains that have no rule of their own.
         #[arg(long)]
         domain: Option<String>,
     },
-    /// Archive no more mail. What is there stays.
+    /// Stop archiving mail. Mail that is already archived remains.
     Off {
-        /// For this domain; left out: for all, whatever rules they have.
+        /// Apply to this domain. By default, applies to all domains, including those with their own
+        /// rules.
         #[arg(long)]
         domain: Option<String>,
     },
-    /// Say how long mail stays, also what is there already. The longest rule that fits counts; without one it stays for ever.
+    /// Set the retention period, which also applies to mail that is already archived. The longest
+    /// matching rule wins. Without a rule, mail is kept forever.
     Keep {
-        /// A number of days, `forever`, or `none` to take the rule away.
+        /// A number of days, `forever`, or `none` to remove the rule.
         days: String,
-        /// Mail of this domain.
+        /// Apply to mail of this domain.
         #[arg(long)]
         domain: Option<String>,
-        /// Mail from or to this address.
+        /// Apply to mail from or to this address.
         #[arg(long)]
         address: Option<String>,
-        /// Mail of this direction.
+        /// Apply to mail in this direction.
         #[arg(long, value_parser = DIRECTIONS)]
         direction: Option<String>,
     },
-    /// Show the holds.
+    /// List the holds.
     Holds,
-    /// Have nothing erased of somebody's mail, in the archive and in the mailbox.
+    /// Place a hold, which prevents a person's mail from being erased from the archive and the
+    /// mailbox.
     Hold {
-        /// An address here or outside, or `*` for everybody.
+        /// A local or external address, or `*` for all addresses.
         address: String,
-        /// Why.
+        /// The reason for the hold.
         #[arg(long)]
         reason: String,
         #[command(flatten)]
@@ -97,45 +100,48 @@ pub(super) enum ArchiveCommand {
     },
     /// Lift a hold.
     Lift {
-        /// As `posthouse archive holds` shows it.
+        /// The id shown by `posthouse archive holds`.
         id: uuid::Uuid,
     },
-    /// Show who may search.
+    /// List the users who may search the archive.
     Searchers,
-    /// Let a user search, read and export. Administrators need this too.
+    /// Allow a user to search, read and export the archive. Administrators also need this
+    /// permission.
     Grant {
         /// Name or address.
         user: String,
-        /// Only mail of this domain; may be repeated.
+        /// Restrict the permission to mail of this domain. Can be repeated.
         #[arg(long = "domain")]
         domains: Vec<String>,
     },
-    /// Take that right back.
+    /// Revoke a user's permission to search the archive.
     Revoke {
         /// Name or address.
         user: String,
     },
     #[command(flatten)]
     Search(search::SearchCommand),
-    /// Show the volumes; with --json, their seals, for keeping elsewhere.
+    /// List the volumes. With --json, the output includes their seals, which you can store
+    /// elsewhere.
     Volumes,
-    /// Check that nothing was changed or removed: in the archive, or in an export.
+    /// Verify that nothing in the archive, or in an export, was modified or removed.
     Verify {
-        /// An export. Its fingerprint is looked up in the audit log, if a node runs here.
+        /// An export file. If a node runs on this machine, the fingerprint is looked up in its
+        /// audit log.
         export: Option<PathBuf>,
-        /// What `posthouse archive volumes --json` printed earlier: those seals must still hold.
+        /// Earlier output of `posthouse archive volumes --json`, whose seals must still be valid.
         #[arg(long, conflicts_with = "export")]
         against: Option<PathBuf>,
     },
 }
 
-/// Days in UTC.
+/// A range of dates in UTC.
 #[derive(Debug, Args)]
 pub(super) struct Days {
-    /// From this day on, such as 2026-01-31 (UTC).
+    /// First day, such as 2026-01-31 (UTC).
     #[arg(long, value_parser = midnight)]
     since: Option<u64>,
-    /// Up to and with this day.
+    /// Last day, inclusive.
     #[arg(long, value_parser = midnight)]
     until: Option<u64>,
 }
@@ -153,7 +159,8 @@ fn midnight(text: &str) -> Result<u64, String> {
     seconds.map(|seconds| seconds * 1000).ok_or_else(|| "write a day such as 2026-01-31".to_owned())
 }
 
-/// For people: times in words, and `all` where nothing is said.
+/// Formats the timestamps in the `times` columns and substitutes `placeholders` for empty values,
+/// unless JSON output is requested.
 fn readable(session: &Session, mut list: Value, times: &[&str], open: &[(&str, &str)]) -> Value {
     for row in list.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
         for key in times {
@@ -188,7 +195,8 @@ fn show_rules(session: &Session, rules: &Value) -> Result<()> {
     session.print_list(&readable(session, rules["retention"].clone(), &[], &open), RETENTION)
 }
 
-/// Takes the rules of a kind away that have these fields, and adds one.
+/// Removes the rules of `kind` that match `selector`, and adds a rule with `new_value` if one is
+/// given.
 async fn replace(
     session: &Session,
     kind: &str,

@@ -1,4 +1,4 @@
-//! `posthouse auth …`: application passwords, second factors, lock-outs, access rules.
+//! `posthouse auth …`: app passwords, two-factor authentication, lockouts and access rules.
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
@@ -8,21 +8,21 @@ use super::{Session, accounts::set_fields, output::visible};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CredentialCommand {
-    /// Application passwords: for programs that cannot ask for a second factor.
+    /// Manage app passwords, for clients that cannot prompt for a second factor.
     #[command(subcommand, name = "app-password")]
     AppPassword(AppPasswordCommand),
-    /// Second factors of web sign-on.
+    /// Manage two-factor authentication for the web UI.
     #[command(subcommand)]
     Totp(TotpCommand),
-    /// End the lock-out of a user or of an address, on all nodes.
+    /// Clear the lockout of a user or an IP address on all nodes.
     #[command(after_help = "Examples:
   posthouse auth unlock anna
   posthouse auth unlock 192.0.2.7 --json")]
     Unlock {
-        /// A user's name, or an address.
+        /// A user name or an IP address.
         name: String,
     },
-    /// End all sessions of a user, of the web and of mail programs, on all nodes.
+    /// End all web and mail client sessions of a user on all nodes.
     #[command(
         name = "sign-out",
         after_help = "Examples:
@@ -32,7 +32,7 @@ pub(crate) enum CredentialCommand {
         /// The user.
         user: String,
     },
-    /// From where services may be used.
+    /// Restrict the networks from which services may be used.
     #[command(subcommand)]
     Access(AccessCommand),
 }
@@ -43,26 +43,27 @@ pub(crate) enum CredentialCommand {
   posthouse auth app-password add anna 'scanner in the hall' --service smtp
   posthouse auth app-password revoke anna 'scanner in the hall'")]
 pub(crate) enum AppPasswordCommand {
-    /// List a user's.
+    /// List a user's app passwords.
     List {
         /// The user.
         user: String,
     },
-    /// Make one; it is shown once.
+    /// Create an app password. It is shown only once.
     Add {
         /// The user.
         user: String,
-        /// What to call it.
+        /// A name for the app password.
         name: String,
-        /// Only for this service: imap, pop3, smtp, ldap, dav, jmap, http (which must be named). May be given several times.
+        /// Restrict it to this service: imap, pop3, smtp, ldap, dav, jmap or http. Access to http
+        /// must be granted explicitly. Can be repeated.
         #[arg(long = "service")]
         services: Vec<String>,
     },
-    /// Take one back; sessions that were begun with it end.
+    /// Revoke an app password and end the sessions that use it.
     Revoke {
         /// The user.
         user: String,
-        /// Its name or id.
+        /// Name or id of the app password.
         name: String,
     },
 }
@@ -72,12 +73,12 @@ pub(crate) enum AppPasswordCommand {
   posthouse auth totp status anna
   posthouse auth totp off anna        the telephone is lost")]
 pub(crate) enum TotpCommand {
-    /// Whether a user has a second factor.
+    /// Show whether a user has two-factor authentication enabled.
     Status {
         /// The user.
         user: String,
     },
-    /// Turn a user's second factor off.
+    /// Disable a user's two-factor authentication.
     Off {
         /// The user.
         user: String,
@@ -92,38 +93,40 @@ pub(crate) enum TotpCommand {
   posthouse auth access set 'IMAP from the office' disabled=true
   posthouse auth access remove 'IMAP from the office'")]
 pub(crate) enum AccessCommand {
-    /// List the rules.
+    /// List the access rules.
     List,
-    /// Make a rule: the service works for the group (or everybody) only from these networks.
+    /// Add a rule that allows a group, or all users, to use a service only from the given networks.
     Add {
-        /// What to call it.
+        /// A name for the rule.
         name: String,
-        /// imap, pop3, smtp, ldap, dav, jmap, http; all if left out. May be given several times.
+        /// imap, pop3, smtp, ldap, dav, jmap or http. Defaults to all services. Can be repeated.
         #[arg(long = "service")]
         services: Vec<String>,
-        /// Only for members of this group.
+        /// Apply the rule only to members of this group.
         #[arg(long)]
         group: Option<String>,
-        /// A network; none: from nowhere. May be given several times.
+        /// An allowed network. Without any, access is denied from all networks. Can be repeated.
         #[arg(long = "network")]
         networks: Vec<String>,
     },
-    /// Change fields of a rule: `disabled=true 'networks=["10.0.0.0/8"]'`. Open sessions that it forbids end.
+    /// Change fields of a rule: `disabled=true 'networks=["10.0.0.0/8"]'`. Open sessions that the
+    /// rule forbids are closed.
     Set {
-        /// Its name or id.
+        /// Name or id of the rule.
         name: String,
-        /// Fields as `name=value`, as the list has them; a value that is JSON is taken as such.
+        /// Fields as `name=value`, named as in the output of `list`. A value that is valid JSON is
+        /// parsed as JSON.
         #[arg(required = true)]
         fields: Vec<String>,
     },
     /// Remove a rule.
     Remove {
-        /// Its name or id.
+        /// Name or id of the rule.
         name: String,
     },
 }
 
-/// The id of the one thing of that name or id in a list.
+/// Returns the id of the only list item that has this name or id.
 fn named(list: &Value, name: &str) -> Result<String> {
     let fits = |one: &&Value| one["name"] == name || one["id"] == name;
     let mut found = list.as_array().into_iter().flatten().filter(fits);

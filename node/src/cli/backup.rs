@@ -1,4 +1,5 @@
-//! `posthouse backup`: taking one from the running node, looking at one, and making a node of one.
+//! `posthouse backup`: creates backups of the running cluster, inspects them and restores a node
+//! from them.
 
 mod bring;
 pub(super) mod plans;
@@ -31,7 +32,7 @@ use super::{
 };
 use crate::restore::{self, Restored};
 
-/// What can be done with backups.
+/// Backup commands.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 A backup has all of the domain: users, settings and certificates, and the mail of all stores. It is encrypted with a passphrase.
@@ -48,12 +49,13 @@ Examples:
   posthouse backup check /mnt/backup/today.posthouse
   posthouse backup restore today.posthouse --data /var/lib/posthouse       on a new machine, before its first start")]
 pub(super) enum BackupCommand {
-    /// Where backups go, when, and how long they stay.
+    /// Manage backup plans: target, schedule and retention.
     #[command(subcommand)]
     Plan(PlanCommand),
-    /// Make a restore point now, and wait for it.
+    /// Create a restore point now and wait for it to complete.
     Now(Which),
-    /// The restore points of a plan; with --from those at a place, which needs no node.
+    /// List the restore points of a plan. With --from, list those at a backup target, which needs
+    /// no running node.
     #[command(after_help = place::HELP)]
     Points {
         #[command(flatten)]
@@ -61,32 +63,33 @@ pub(super) enum BackupCommand {
         #[command(flatten)]
         place: PlaceArguments,
     },
-    /// Restore the newest point on trial, and compare counts and hashes.
+    /// Run a restore test on the newest restore point, comparing counts and hashes.
     Rehearse(Which),
     #[command(flatten)]
     Parts(bring::BringCommand),
-    /// Write a backup of the whole domain into a file, while everything goes on.
+    /// Write an online backup of the whole cluster to a file.
     Create {
         #[command(flatten)]
         file: FileArguments,
-        /// Of this restore point instead of the present.
+        /// Write this restore point instead of the current state.
         #[arg(long)]
         point: Option<u64>,
-        /// The plan that has the point, if there are several.
+        /// The plan that the restore point belongs to, if there are several plans.
         #[arg(long, requires = "point")]
         plan: Option<String>,
     },
-    /// Read a backup from its beginning to its end, and say what is in it. Needs no node.
+    /// Verify a whole backup file and summarise its contents. Needs no running node.
     Check(FileArguments),
-    /// Make this data folder that of the first node of the domain that a backup has. All nodes of then must be off for good.
+    /// Restore a backup into this data directory as the first node of the cluster. All nodes of the
+    /// original cluster must be permanently shut down.
     #[command(after_help = place::HELP)]
     Restore {
-        /// The file.
+        /// The backup file.
         #[arg(required_unless_present = "from", conflicts_with = "from")]
         file: Option<PathBuf>,
         #[command(flatten)]
         place: PlaceArguments,
-        /// Which restore point at that place; left out: the newest one.
+        /// The restore point at the backup target. Defaults to the newest.
         #[arg(long, requires = "from", conflicts_with = "file")]
         point: Option<u64>,
         /// Ports that the node will use; see `posthouse run --help`.
@@ -95,25 +98,25 @@ pub(super) enum BackupCommand {
     },
 }
 
-/// A backup and how it is opened.
+/// A backup file and its passphrase.
 #[derive(Debug, Args)]
 pub(super) struct FileArguments {
-    /// The file.
+    /// The backup file.
     file: PathBuf,
-    /// The passphrase is the first line of this file. Left out: it is asked for.
+    /// Read the passphrase from the first line of this file instead of prompting for it.
     #[arg(long)]
     passphrase_file: Option<PathBuf>,
 }
 
-/// Backups at a place and how they are opened.
+/// A backup target and its credentials.
 #[derive(Debug, Args)]
 pub(super) struct PlaceArguments {
-    /// The place of a plan.
+    /// The backup target of a plan.
     #[arg(long, value_name = "PLACE")]
     from: Option<String>,
     #[command(flatten)]
     secret: PlaceSecret,
-    /// The passphrase is the first line of this file. Left out: it is asked for.
+    /// Read the passphrase from the first line of this file instead of prompting for it.
     #[arg(long)]
     passphrase_file: Option<PathBuf>,
 }
@@ -152,7 +155,7 @@ fn ask(new: bool) -> Result<Zeroizing<String>> {
     Ok(first)
 }
 
-/// What [`BackupCommand::Check`] prints.
+/// The output of [`BackupCommand::Check`].
 #[derive(Serialize)]
 struct Checked<'a> {
     domain: &'a str,
@@ -177,7 +180,8 @@ pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> R
             create(&session()?, &file, plan.as_deref(), point).await
         }
         BackupCommand::Check(file) => check(&file, json).await,
-        // files of root can be read only before the owner of the data folder takes over
+        // Files that only root can read must be opened before `restore` switches to the owner of
+        // the data directory.
         BackupCommand::Restore { file: Some(file), place, listen, .. } => {
             let file = FileArguments { file, passphrase_file: place.passphrase_file };
             let (passphrase, input) = (file.passphrase(false)?, file.open().await?);
@@ -202,14 +206,14 @@ async fn create(
     }
     let ready = session.post("backups", &input).await?;
     let id = ready["id"].as_str().context("the node's answer makes no sense")?;
-    // the name is there only when all of it is
+    // The file gets its final name only when it is complete.
     let mut part = arguments.file.clone().into_os_string();
     part.push(".part");
     let part = PathBuf::from(part);
     let written = write(session, &format!("backups/{id}"), &part).await;
     let done = written.and_then(|bytes| {
         fs::rename(&part, &arguments.file)?;
-        // only then the name is sure to be there after a power cut
+        // The rename survives a power failure only after the parent directory is synced.
         let folder = part.parent().filter(|folder| !folder.as_os_str().is_empty());
         fs::File::open(folder.unwrap_or(Path::new(".")))?.sync_all()?;
         Ok(bytes)

@@ -1,4 +1,4 @@
-//! `posthouse bin`: what was deleted in a mailbox, and by whom.
+//! `posthouse bin`: the recoverable items and the audit log of a mailbox.
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -33,61 +33,65 @@ const TRAIL: &[Column] = &[
     ("WHAT", "what"),
 ];
 
-/// Which lines of a list.
+/// Filters a list.
 #[derive(Debug, Args)]
 pub(super) struct Looking {
-    /// Whose: a name or an address; of a kept mailbox its id.
+    /// User name or address, or the id of a retained mailbox.
     user: String,
-    /// Only those with this text.
+    /// Show only entries that contain this text.
     search: Option<String>,
-    /// Only from then on: `2h`, `3d`, `2026-05-04`, `2026-05-04T14:30` (this machine's time).
+    /// Show only entries since this time: `2h`, `3d`, `2026-05-04` or `2026-05-04T14:30` (local
+    /// time).
     #[arg(long, value_name = "TIME", value_parser = moment)]
     since: Option<u64>,
-    /// At most so many.
+    /// Maximum number of entries.
     #[arg(long, default_value_t = 50)]
     limit: usize,
 }
 
-/// Which items: those of which all that is given is true.
+/// Selects the items that match all given criteria.
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("chosen").required(true).multiple(true))]
 pub(super) struct Choice {
-    /// Whose: a name or an address; of a kept mailbox its id.
+    /// User name or address, or the id of a retained mailbox.
     user: String,
-    /// Ids, as `posthouse bin list` shows them.
+    /// Item ids, as shown by `posthouse bin list`.
     #[arg(group = "chosen")]
     ids: Vec<String>,
-    /// What was in this folder, calendar or address book, and in deleted folders below it.
+    /// Select items deleted from this folder, calendar or address book, including its deleted
+    /// subfolders.
     #[arg(long, group = "chosen")]
     folder: Option<String>,
-    /// What was deleted then or later: `2h`, `3d`, `2026-05-04`, `2026-05-04T14:30` (this machine's time).
+    /// Select items deleted since this time: `2h`, `3d`, `2026-05-04` or `2026-05-04T14:30` (local
+    /// time).
     #[arg(long, group = "chosen", value_name = "TIME", value_parser = moment)]
     since: Option<u64>,
-    /// Everything.
+    /// Select all items.
     #[arg(long, group = "chosen")]
     all: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum BinCommand {
-    /// Show what was deleted, the last first. The audit log says so.
+    /// List deleted items, newest first. The access is recorded in the audit log.
     #[command(after_help = "Example:\n  posthouse bin list anna invoice --since 3d")]
     List {
         #[command(flatten)]
         looking: Looking,
-        /// Only from this folder, calendar or address book.
+        /// Show only items from this folder, calendar or address book.
         #[arg(long)]
         folder: Option<String>,
-        /// Also drafts that newer ones have replaced.
+        /// Include drafts that were replaced by newer versions.
         #[arg(long)]
         replaced: bool,
     },
-    /// Show the folders that something was deleted from.
+    /// List the folders from which items were deleted.
     Folders {
-        /// Whose: a name or an address; of a kept mailbox its id.
+        /// User name or address, or the id of a retained mailbox.
         user: String,
     },
-    /// Get things back, with their flags and dates. Nobody is invited anew. Doing it twice does no harm.
+    /// Recover items with their flags and dates. Invitations are not sent again. The command is
+    /// safe to repeat.
     #[command(after_help = "\
 Examples:
   posthouse bin recover anna 12-345
@@ -96,20 +100,21 @@ Examples:
     Recover {
         #[command(flatten)]
         choice: Choice,
-        /// Into this folder, not where they were.
+        /// Recover into this folder instead of the original one.
         #[arg(long, value_name = "FOLDER")]
         to: Option<String>,
     },
-    /// Erase things from the bin for good. Backups and the archive keep what they have.
+    /// Permanently erase recoverable items. Backups and the archive are not affected.
     #[command(after_help = "Example:\n  posthouse bin erase anna 12-345 --yes")]
     Erase {
         #[command(flatten)]
         choice: Choice,
-        /// It cannot be undone, and that is meant.
+        /// Confirm the erasure, which cannot be undone.
         #[arg(long)]
         yes: bool,
     },
-    /// Show who moved or deleted messages in the last 30 days, and by which program. The audit log says so.
+    /// Show who moved or deleted messages in the last 30 days, and with which client. The access is
+    /// recorded in the audit log.
     #[command(after_help = "Example:\n  posthouse bin trail info \"order 4711\"")]
     Trail {
         #[command(flatten)]
@@ -117,7 +122,7 @@ Examples:
     },
 }
 
-/// Milliseconds since the Unix epoch.
+/// Parses an absolute time, or a duration before now, into milliseconds since the Unix epoch.
 fn moment(text: &str) -> Result<u64, String> {
     let ago = || ZonedDateTime::now().checked_sub(text.parse::<Span>().ok()?).ok();
     let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();
@@ -133,7 +138,7 @@ async fn home(session: &Session, user: &str) -> Result<String> {
     }
 }
 
-/// Page after page, up to the limit; the last one with the lines of all.
+/// Fetches pages until the limit is reached. Returns the last page, with the items of all pages.
 async fn pages(session: &Session, looking: &Looking, what: &str, more: &str) -> Result<Value> {
     let search = encode(looking.search.as_deref().unwrap_or_default());
     let mut path = format!("{}/{what}?search={search}{more}", home(session, &looking.user).await?);
@@ -154,7 +159,7 @@ async fn pages(session: &Session, looking: &Looking, what: &str, more: &str) -> 
     }
 }
 
-/// `shown` adds what only the table has.
+/// Prints a list. `format_row` adds the columns that appear only in the table.
 fn print(
     session: &Session,
     mut list: Value,
@@ -193,7 +198,8 @@ fn traced(line: &mut Value) {
     .into();
 }
 
-/// Asks until there is no more. What is done stays done, and the same command goes on from there.
+/// Repeats the request until no items remain. Completed batches persist, so running the command
+/// again resumes the operation.
 async fn take(session: &Session, what: &str, choice: Choice, to: Option<String>) -> Result<Value> {
     let Choice { user, ids, folder, since, all } = choice;
     let path = format!("{}/bin/{what}", home(session, &user).await?);

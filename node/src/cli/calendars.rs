@@ -1,4 +1,4 @@
-//! `posthouse calendar`: calendars, lists of tasks, notebooks and address books of users.
+//! `posthouse calendar`: users' calendars, task lists, notebooks and address books.
 
 use std::{
     io::Write,
@@ -31,38 +31,40 @@ const OTHERS: &[Column] = &[
     ("ACCESS", "access"),
 ];
 
-/// A calendar or an address book.
+/// Selects a calendar or an address book.
 #[derive(Debug, Args)]
 pub(super) struct Which {
-    /// Whose: a name or an address.
+    /// Name or address of the owner.
     user: String,
-    /// Its name or id, as `posthouse calendar list` shows them.
+    /// Name or id, as shown by `posthouse calendar list`.
     calendar: String,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CalendarCommand {
-    /// Show a user's calendars, lists of tasks, notebooks and address books, who sees them, and those of others that the user sees.
+    /// List a user's calendars, task lists, notebooks and address books, who they are shared with,
+    /// and those shared with the user.
     List {
-        /// Whose: a name or an address.
+        /// Name or address of the user.
         user: String,
     },
-    /// Print an address at which a calendar can be read without a sign-on. The audit log says so.
+    /// Publish a calendar and print its URL, which can be read without signing in. This is recorded
+    /// in the audit log.
     #[command(after_help = "Example:\n  posthouse calendar publish public-folders Holidays")]
     Publish {
         #[command(flatten)]
         which: Which,
-        /// Only when its events take place.
+        /// Publish only free/busy times.
         #[arg(long)]
         busy_only: bool,
     },
-    /// Take that address back, for good.
+    /// Permanently revoke the URL of a published calendar.
     Withdraw {
         #[command(flatten)]
         which: Which,
     },
-    /// Take in a file: `.ics` with events, tasks or notes, `.vcf` with contacts. What is there already is replaced only if the file has a
-    /// newer version. Nobody is invited.
+    /// Import an `.ics` file with events, tasks or notes, or a `.vcf` file with contacts. Existing
+    /// items are replaced only by newer versions. No invitations are sent.
     #[command(after_help = "\
 Examples:
   posthouse calendar import anna Calendar old-calendar.ics
@@ -70,10 +72,11 @@ Examples:
     Import {
         #[command(flatten)]
         which: Which,
-        /// The file.
+        /// The file to import.
         file: PathBuf,
     },
-    /// Print one as a file: `.ics`, or `.vcf` for contacts. The audit log says so.
+    /// Print a calendar as `.ics` or an address book as `.vcf`. The export is recorded in the audit
+    /// log.
     #[command(after_help = "Example:\n  posthouse calendar export anna Calendar > calendar.ics")]
     Export {
         #[command(flatten)]
@@ -81,7 +84,7 @@ Examples:
     },
 }
 
-/// Path of a calendar below the API.
+/// Returns the API path of the selected calendar.
 async fn find(session: &Session, which: &Which) -> Result<String> {
     let home = format!("users/{}/calendars", session.id("users", &which.user).await?);
     let all = session.get(&home).await?;
@@ -137,7 +140,7 @@ async fn import(session: &Session, which: &Which, file: &Path) -> Result<()> {
     session.done(&words(&found), &found)
 }
 
-/// What became of a file.
+/// Summarises the result of an import.
 fn words(found: &Value) -> String {
     let number = |key: &str| found[key].as_u64().unwrap_or(0);
     let mut lines = vec![format!(

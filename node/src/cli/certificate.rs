@@ -1,4 +1,4 @@
-//! The certificate that clients of all nodes see.
+//! `posthouse certificate`: the TLS certificate that all nodes present to clients.
 
 use std::path::{Path, PathBuf};
 
@@ -11,9 +11,9 @@ use super::Session;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CertificateCommand {
-    /// Which certificate clients see, and which names it lacks.
+    /// Show the certificate that clients see, and the host names that it does not cover.
     Show,
-    /// Take a certificate into use on all nodes.
+    /// Install a certificate on all nodes.
     #[command(after_help = "\
 Example:
   posthouse certificate set fullchain.pem privkey.pem
@@ -23,17 +23,18 @@ It should name every node, and each name of the setting tls.names; a wildcard wi
 To have certificates ordered and renewed by themselves (ACME):
   posthouse setting set tls.acme.agreed true")]
     Set {
-        /// The certificate and those between it and its authority, in PEM.
+        /// The certificate and its intermediate certificates, in PEM format.
         certificate: PathBuf,
-        /// Its private key, in PEM, without a password.
+        /// The unencrypted private key, in PEM format.
         key: PathBuf,
-        /// A second certificate and its key, for clients that know only the other kind of keys: one is RSA, the other one ECDSA.
+        /// A second certificate and its key, for clients that support only the other key type. One
+        /// certificate must be RSA and the other ECDSA.
         #[arg(long, num_args = 2, value_names = ["CERTIFICATE", "KEY"])]
         second: Option<Vec<PathBuf>>,
     },
-    /// Go back to certificates of the domain's own authority.
+    /// Revert to certificates issued by the built-in CA.
     Reset,
-    /// Print the domain's own authority, for clients to trust.
+    /// Print the certificate of the built-in CA, for clients to trust.
     #[command(after_help = "Example:\n  posthouse certificate authority > posthouse-ca.pem")]
     Authority,
 }

@@ -1,4 +1,4 @@
-//! Commands for the nodes of the cluster.
+//! `posthouse cluster`: commands for the nodes of the cluster.
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
@@ -19,13 +19,13 @@ const INVITES: &[Column] = &[
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
-    /// Nodes, stores, who reaches whom, and what needs attention.
+    /// Show nodes, stores, connectivity and warnings.
     #[command(after_help = "\
 Examples:
   posthouse cluster status
   posthouse cluster status --json | jq '.nodes[] | select(.reachable | not)'")]
     Status,
-    /// Make a code with which one new node can join.
+    /// Create an invite code with which one new node can join.
     #[command(after_help = "\
 Examples:
   posthouse cluster invite                            for any node, as long as cluster.invite_minutes says
@@ -34,51 +34,53 @@ Examples:
 Then, on the new node:
   posthouse join CODE --host n2.example.test --site berlin")]
     Invite {
-        /// Only a node of this host name may use it.
+        /// Allow only a node with this host name to use the code.
         #[arg(long, default_value = "")]
         host: String,
-        /// How long it is good, in minutes; at most seven days.
+        /// Validity period in minutes, up to seven days.
         #[arg(long)]
         minutes: Option<u32>,
     },
-    /// List invites and what became of them.
+    /// List invites and their state.
     Invites,
-    /// Let in a node that waits with a code, where the setting cluster.confirm_joins asks for that.
+    /// Approve a node that is waiting to join. This is required if the setting
+    /// cluster.confirm_joins is enabled.
     #[command(after_help = "\
 Examples:
   posthouse cluster admit                        whoever waits; asks first
   posthouse cluster admit n2.example.test --yes")]
     Admit {
-        /// Its host name; can be left out if only one waits.
+        /// Host name of the node. Can be omitted if only one node is waiting.
         host: Option<String>,
-        /// Do it without asking.
+        /// Do not ask for confirmation.
         #[arg(long, short)]
         yes: bool,
     },
-    /// Make an invite worthless.
+    /// Revoke an invite.
     #[command(
         after_help = "Example:\n  posthouse cluster revoke 0199f2a1-7c1e-7000-8000-1f2e3d4c5b6a"
     )]
     Revoke {
-        /// Its id, from `posthouse cluster invites`.
+        /// The id shown by `posthouse cluster invites`.
         id: String,
     },
-    /// Remove a node for good. Refused while it has what no other node has.
+    /// Permanently remove a node. This is refused while the node holds the only copy of any data.
     #[command(after_help = "\
 Examples:
   posthouse cluster remove n3 --dry-run      what would be done, and what stands against it
   posthouse cluster remove n3                a running node: `posthouse cluster leave` on it hands its mailboxes over first
   posthouse cluster remove n3 --force        a dead node that had the only copy of something")]
     Remove {
-        /// Number or host name.
+        /// Node number or host name.
         node: String,
-        /// It will not come back: go on although something is lost. What it is, is said first.
+        /// Remove a node that will not return, even if data is lost. The affected data is listed
+        /// first.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Hand everything over and take this node out of the cluster.
+    /// Move all data off this node and remove the node from the cluster.
     #[command(
         after_help = "Example, on the node that leaves:\n  posthouse cluster leave --dry-run"
     )]
@@ -86,55 +88,58 @@ Examples:
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Make a code for a node that takes the place of a dead one: its stores, its votes.
+    /// Create an invite code for a node that replaces a failed node and takes over its stores and
+    /// votes.
     #[command(after_help = "\
 Example:
   posthouse cluster replace n3
 Then, on the new node:
   posthouse join CODE --host n4.example.test")]
     Replace {
-        /// Number or host name of the dead node.
+        /// Number or host name of the failed node.
         node: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Put a node into another site.
+    /// Assign a node to another site.
     #[command(after_help = "Example:\n  posthouse cluster set-site n3 hamburg")]
     SetSite {
-        /// Number or host name.
+        /// Node number or host name.
         node: String,
         /// Name of the site.
         site: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Replace the authority that certifies nodes, without downtime.
+    /// Rotate the CA that issues node certificates, without downtime.
     #[command(after_help = "\
 Examples:
   posthouse cluster rotate-ca                all nodes get certificates of a new authority; the old one ends then
   posthouse cluster status                   shows which nodes are still to get theirs
   posthouse cluster rotate-ca --finish       do not wait for nodes that are away: they join again by code")]
     RotateCa {
-        /// Stop trusting the old authority now, without waiting for nodes that are away.
+        /// Stop trusting the old CA now, without waiting for offline nodes.
         #[arg(long)]
         finish: bool,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Go on with one replica of a store whose majority is lost for good. What may be missing is said first.
+    /// Promote one replica of a store that has permanently lost its quorum. Possible data loss is
+    /// reported first.
     #[command(after_help = "\
 Example, with two nodes of which the first is lost:
   posthouse cluster promote 1 n2 --dry-run
   posthouse cluster promote 1 n2")]
     Promote {
-        /// The store.
+        /// Number of the store.
         store: u64,
-        /// The node whose replica goes on: number or host name.
+        /// Number or host name of the node whose replica is promoted.
         node: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Go on with what is left when nodes are lost for good and nobody can use mailboxes or change settings any more.
+    /// Resume service on the remaining nodes when permanent node loss has made mailboxes
+    /// unavailable or settings read-only.
     Recover(super::recover::RecoverArguments),
 }
 
@@ -165,7 +170,7 @@ pub(super) async fn cluster(session: &Session, command: ClusterCommand) -> Resul
 
 async fn change(session: &Session, command: ClusterCommand) -> Result<()> {
     match command {
-        // see `dispatch`
+        // `dispatch` handles this command.
         ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::Remove { node, force, confirm } => {
             let order = ClusterOrder::Remove { node: session.node_id(&node).await?, force };
@@ -228,7 +233,7 @@ async fn invite(session: &Session, host: &str, minutes: Option<u32>) -> Result<(
     Ok(())
 }
 
-/// Lets in the node that waits.
+/// Approves a node that is waiting to join.
 async fn admit(session: &Session, host: Option<&str>, yes: bool) -> Result<()> {
     let invites: Vec<InviteView> = serde_json::from_value(session.get("cluster/invites").await?)
         .context("the node's answer is not the one of this version")?;
@@ -250,7 +255,7 @@ async fn admit(session: &Session, host: Option<&str>, yes: bool) -> Result<()> {
     session.done(&format!("{host} may join; it knocks again by itself."), &answer)
 }
 
-/// Shows a code and how to use it.
+/// Prints an invite code with instructions for using it.
 pub(super) fn print_invite(invite: &NewInvite) {
     say!("{}", invite.code);
     say!("");

@@ -1,4 +1,4 @@
-//! The state of the cluster as text.
+//! Renders the cluster status as text.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::{
     utc,
 };
 
-/// Shown for what no node could tell.
+/// The placeholder for a value that no node reported.
 const UNKNOWN: &str = "?";
 const DAY: u64 = 24 * 60 * 60;
 
-/// The whole screen.
+/// Renders the complete status report.
 pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     let mut lines = head(status);
     section(&mut lines, "", table(&node_rows(status)));
@@ -34,7 +34,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     lines.into_iter().map(|line| line.chars().map(visible).collect()).collect()
 }
 
-/// The table of stores.
+/// Renders the table of stores.
 pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
     let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "MAJORITY"];
     let mut rows = vec![owned(&heading)];
@@ -42,7 +42,7 @@ pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
     table(&rows)
 }
 
-/// A number of bytes for people.
+/// Formats a number of bytes with a binary unit.
 pub(super) fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;

@@ -1,4 +1,4 @@
-//! People without a mailbox here whom the address book shows.
+//! `posthouse contact`: external contacts, which appear in the address book but have no mailbox.
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -22,12 +22,12 @@ const CONTACTS: &[Column] = &[
 pub(super) enum ContactCommand {
     /// List contacts.
     List(ListArguments),
-    /// Everything about one contact.
+    /// Show the details of a contact.
     Show {
-        /// Its name or address.
+        /// Name or address of the contact.
         name: String,
     },
-    /// Add a contact; what else the address book shows is changed with `set`.
+    /// Add a contact. Use `set` to change its other address book fields.
     #[command(after_help = "\
 Example:
   posthouse contact add printers service@printers.example --display-name 'Printer service'
@@ -35,9 +35,9 @@ Example:
     Add {
         /// Short name, unique in the domain.
         name: String,
-        /// Where the contact gets mail.
+        /// Email address of the contact.
         address: String,
-        /// Name as it is shown.
+        /// Display name.
         #[arg(long, default_value = "")]
         display_name: String,
     },
@@ -45,7 +45,7 @@ Example:
     Set(SetArguments),
     /// Remove a contact.
     Remove {
-        /// Its name or address.
+        /// Name or address of the contact.
         name: String,
     },
 }

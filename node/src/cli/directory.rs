@@ -1,4 +1,4 @@
-//! Membership in a company's directory.
+//! `posthouse directory`: membership in an external directory domain.
 
 use std::{
     io::{BufRead, IsTerminal},
@@ -29,19 +29,21 @@ const MEMBERSHIPS: &[Column] = &[
 
 #[derive(Debug, Subcommand)]
 pub(super) enum DirectoryCommand {
-    /// Join an Active Directory: makes the machine account, its names and keys, proves them by a test sign-on, and maps
-    /// accounts. The administrator's password is used once and not kept.
+    /// Join an Active Directory domain. Creates the machine account with its service principal
+    /// names and keys, verifies them with a test sign-in, and synchronises accounts. The
+    /// administrator's password is used once and is not stored.
     #[command(after_help = "\
 Examples:
   posthouse directory join --domain ad.example.test --user Administrator
   posthouse directory join --domain ad.example.test --user joiner --ou OU=Servers --name mail.example.test \\
       --password-file /root/password --trust 5A:1B:…")]
     Join(JoinArguments),
-    /// Look at a directory without signing on: controllers, clock, certificate.
+    /// Probe a directory without signing in: domain controllers, clock and certificate.
     Look(Place),
     /// List the machine accounts of this cluster.
     List,
-    /// Give the machine account a new password. Tickets with the former key are taken for some time.
+    /// Change the password of the machine account. Tickets for the previous key remain valid for a
+    /// grace period.
     #[command(after_help = "\
 Examples:
   posthouse directory rotate-key
@@ -49,39 +51,44 @@ Examples:
     RotateKey {
         #[command(flatten)]
         which: Which,
-        /// Refuse tickets with former keys at once, as after a theft: whoever has such a key can sign on as anybody. Clients get new
-        /// tickets by themselves, at the latest after signing on to their computer again.
+        /// Reject tickets for previous keys immediately, for example after a theft: anyone who has
+        /// such a key can sign in as any user. Clients obtain new tickets automatically, at the
+        /// latest when the user next signs in to the computer.
         #[arg(long)]
         now: bool,
     },
-    /// Set the service principal names of all hosts with an administrator's rights.
+    /// Register the service principal names of all hosts, using an administrator's credentials.
     SetNames {
         #[command(flatten)]
         which: Which,
         #[command(flatten)]
         by: By,
-        /// Host name that clients use besides those of the nodes; can be given several times. Left out: as they are.
+        /// An additional host name that clients use. Can be repeated. By default, the names remain
+        /// unchanged.
         #[arg(long = "name")]
         names: Vec<String>,
     },
-    /// Leave the directory: removes machine account, keys and source. Mapped accounts are disabled and stay with their mail.
+    /// Leave the directory and remove the machine account, keys and source. Synchronised accounts
+    /// are disabled but keep their mail.
     Leave {
         #[command(flatten)]
         which: Which,
-        /// Who removes the machine account, such as Administrator. Left out: it stays in the directory.
+        /// The user who deletes the machine account, such as Administrator. Without this option,
+        /// the account remains in the directory.
         #[arg(long)]
         user: Option<String>,
         #[command(flatten)]
         password: PasswordArguments,
-        /// Keep the source, switched off, and its accounts as they are.
+        /// Disable the source instead of removing it, and leave its accounts unchanged.
         #[arg(long)]
         keep_source: bool,
-        /// Do it without asking.
+        /// Do not ask for confirmation.
         #[arg(long, short)]
         yes: bool,
     },
-    /// Have an administrator of an Open Directory make the keys that tickets are taken with. Hosts that have keys here already keep them.
-    /// In an Active Directory that was not joined: make those of the user's account that has the service principal names.
+    /// Create Kerberos service keys with the credentials of an Open Directory administrator. Hosts
+    /// that already have keys here keep them. For an Active Directory domain that was not joined,
+    /// create the keys of the user account that holds the service principal names.
     #[command(after_help = "\
 Examples:
   posthouse directory keys office --user diradmin
@@ -91,14 +98,16 @@ Examples:
         source: String,
         #[command(flatten)]
         by: By,
-        /// Host name that clients use besides those of the nodes; can be given several times.
+        /// An additional host name that clients use. Can be repeated.
         #[arg(long = "name")]
         names: Vec<String>,
-        /// Replace keys that are there already, also those that an earlier server has. Tickets with the former ones are refused then.
+        /// Replace existing keys, including those of a previous server. Tickets for the old keys
+        /// are then rejected.
         #[arg(long)]
         replace: bool,
     },
-    /// Print what an administrator of the domain runs, where this cluster may not make its account itself.
+    /// Print the commands that a domain administrator must run if this cluster may not create its
+    /// own account.
     Commands {
         /// DNS name of the domain.
         #[arg(long)]
@@ -106,25 +115,26 @@ Examples:
         /// Name of the account.
         #[arg(long, default_value = "POSTHOUSE")]
         computer: String,
-        /// Host name that clients use besides those of the nodes; can be given several times.
+        /// An additional host name that clients use. Can be repeated.
         #[arg(long = "name")]
         names: Vec<String>,
     },
 }
 
-/// Where a directory is.
+/// How to connect to a directory.
 #[derive(Debug, Args)]
 pub(super) struct Place {
     /// DNS name of the domain, such as ad.example.test.
     #[arg(long)]
     domain: String,
-    /// Controller, host or host:port; can be given several times. Left out: found by DNS.
+    /// A domain controller, as host or host:port. Can be repeated. By default, domain controllers
+    /// are discovered through DNS.
     #[arg(long = "controller")]
     controllers: Vec<String>,
-    /// StartTLS on port 389 instead of LDAPS.
+    /// Use StartTLS on port 389 instead of LDAPS.
     #[arg(long)]
     start_tls: bool,
-    /// File with certificates to trust (PEM). Left out: the system's authorities.
+    /// File with trusted CA certificates (PEM). Defaults to the system trust store.
     #[arg(long)]
     ca_file: Option<PathBuf>,
 }
@@ -135,27 +145,28 @@ pub(super) struct JoinArguments {
     place: Place,
     #[command(flatten)]
     by: By,
-    /// Fingerprint (SHA-256) of the certificate to trust, if it comes from no known authority. Left out: it is shown and asked.
+    /// SHA-256 fingerprint of the certificate to trust, if no known CA issued it. By default, the
+    /// fingerprint is shown for confirmation.
     #[arg(long)]
     trust: Option<String>,
     /// Name of the machine account.
     #[arg(long, default_value = "POSTHOUSE")]
     computer: String,
-    /// Where to make it, such as OU=Servers. Left out: the domain's usual place.
+    /// Where to create the account, such as OU=Servers. Defaults to the domain's default container.
     #[arg(long, default_value = "")]
     ou: String,
-    /// Host name that clients use besides those of the nodes; can be given several times.
+    /// An additional host name that clients use. Can be repeated.
     #[arg(long = "name")]
     names: Vec<String>,
-    /// Take over an account of that name; it gets a new password.
+    /// Take over an existing account of that name and reset its password.
     #[arg(long)]
     replace: bool,
 }
 
-/// An administrator of the directory.
+/// The credentials of a directory administrator.
 #[derive(Debug, Args)]
 pub(super) struct By {
-    /// Who: Administrator, user@domain or DOMAIN\user.
+    /// The administrator, as Administrator, user@domain or DOMAIN\user.
     #[arg(long)]
     user: String,
     #[command(flatten)]
@@ -164,15 +175,16 @@ pub(super) struct By {
 
 #[derive(Debug, Args)]
 pub(super) struct PasswordArguments {
-    /// File with the password in its first line. Left out: asked for, or read from stdin.
+    /// Read the password from the first line of this file. By default, it is prompted for or read
+    /// from standard input.
     #[arg(long)]
     password_file: Option<PathBuf>,
 }
 
-/// Which machine account.
+/// Selects a machine account.
 #[derive(Debug, Args)]
 pub(super) struct Which {
-    /// DNS name of the domain; not needed if there is only one.
+    /// DNS name of the domain. Can be omitted if only one domain is joined.
     domain: Option<String>,
 }
 
@@ -282,7 +294,8 @@ async fn join(session: &Session, arguments: JoinArguments) -> Result<()> {
     Ok(())
 }
 
-/// The certificate that the administrator agrees to.
+/// Returns the domain controller's certificate in PEM format, after the administrator has confirmed
+/// its fingerprint.
 fn trust(session: &Session, look: &Value, fingerprint: Option<&str>) -> Result<String> {
     let certificate = &look["certificate"];
     let (Some(actual), Some(pem)) =
@@ -405,12 +418,12 @@ impl By {
 }
 
 impl PasswordArguments {
-    /// Whether a file was named.
+    /// Returns whether a password file was given.
     pub(super) const fn is_given(&self) -> bool {
         self.password_file.is_some()
     }
 
-    /// The password of `user`: from the file, typed, or from stdin.
+    /// Reads the password of `user` from the file, the terminal or standard input.
     pub(super) fn read(&self, user: &str) -> Result<Zeroizing<String>> {
         if let Some(path) = &self.password_file {
             let text = std::fs::read_to_string(path)

@@ -1,4 +1,4 @@
-//! `posthouse export`: a mailbox or a domain as files.
+//! `posthouse export`: exports a mailbox or a domain to files.
 
 use std::{
     os::unix::fs::DirBuilderExt,
@@ -12,24 +12,25 @@ use posthouse_migration::out::Unpacker;
 
 use super::Session;
 
-/// How often it says how far it is.
+/// The interval between progress messages.
 const TELL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ExportCommand {
-    /// Write mail, calendars and contacts of one mailbox into a new folder.
+    /// Export the mail, calendars and contacts of one mailbox to a new directory.
     #[command(
         after_help = "Example:\n  posthouse export mailbox anna@example.test /srv/anna --format maildir"
     )]
     Mailbox {
-        /// A user's name or address, or the id of any mailbox: that of a room, or a kept one.
+        /// A user's name or address, or the id of any mailbox, such as a room mailbox or a retained
+        /// mailbox.
         name: String,
         #[command(flatten)]
         to: Target,
     },
-    /// Write all mailboxes of a domain into a new folder.
+    /// Export all mailboxes of a domain to a new directory.
     Domain {
-        /// Its name.
+        /// Domain name.
         name: String,
         #[command(flatten)]
         to: Target,
@@ -38,9 +39,9 @@ pub(super) enum ExportCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct Target {
-    /// The folder. It has this name only when everything is in it.
+    /// The output directory. It gets this name only when the export is complete.
     folder: PathBuf,
-    /// How mail is written.
+    /// The format for mail.
     #[arg(long, default_value = "mbox", value_parser = ["mbox", "maildir"])]
     format: String,
 }
@@ -78,7 +79,8 @@ pub(super) async fn export(session: &Session, command: ExportCommand) -> Result<
     let written = match taken.await.and_then(|()| Ok(unpacker.finish()?)) {
         Ok(written) => written,
         Err(error) => {
-            // it was made just now, and a full disk should not stay so
+            // This command created the directory, so it is safe to remove, and removing it frees a
+            // full disk.
             let _ = std::fs::remove_dir_all(&part);
             return Err(error.context("nothing was exported"));
         }

@@ -1,4 +1,4 @@
-//! Users from a table, and templates for new users.
+//! Import and export of users as CSV, and templates for new users.
 
 use std::{
     fs::{File, OpenOptions},
@@ -20,7 +20,7 @@ use super::{
     system::{json_file, toml_file},
 };
 
-/// Users made by one request.
+/// The number of users created per request.
 const STEP: usize = 25;
 
 const ROWS: &[Column] = &[
@@ -41,44 +41,47 @@ const TEMPLATES: &[Column] = &[
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArguments {
-    /// The file, `-` for standard input: CSV with a first line that names the columns, Kerio's users.cfg, the output of zmprov, a
-    /// passwd-file, or aliases or virtual of Postfix.
+    /// The file, or `-` for standard input: CSV with a header line, Kerio's users.cfg, the output
+    /// of zmprov, a passwd-file, or a Postfix aliases or virtual table.
     #[arg(required_unless_present = "directory")]
     file: Option<PathBuf>,
-    /// Import the users of a directory instead. This TOML file says which, with the fields of `posthouse source add`.
+    /// Import users from a directory instead. This TOML file describes the directory, with the same
+    /// fields as for `posthouse source add`.
     #[arg(long, value_name = "FILE", conflicts_with = "file")]
     directory: Option<PathBuf>,
-    /// Code page that the file was saved in, such as windows-1252, windows-1250, macintosh or ibm850; recognised if left out.
+    /// Character encoding of the file, such as windows-1252, windows-1250, macintosh or ibm850.
+    /// Detected by default.
     #[arg(long, value_name = "NAME", conflicts_with = "directory")]
     charset: Option<String>,
-    /// Only show what would become of each line.
+    /// Show the result for each line without importing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Domain of the users; the primary one if left out.
+    /// Domain of the users. Defaults to the primary domain.
     #[arg(long)]
     domain: Option<String>,
-    /// Make the groups that the column Groups names and that are not there.
+    /// Create groups that are named in the Groups column and do not exist.
     #[arg(long)]
     make_groups: bool,
     /// Template for the users.
     #[arg(long)]
     template: Option<String>,
-    /// Give a password to those that the table gives none, and write names and passwords into this new file.
+    /// Generate passwords for users who have none in the input, and write the names and passwords
+    /// to this new file.
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     passwords: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct ExportArguments {
-    /// Only members of this group.
+    /// Export only members of this group.
     #[arg(long)]
     group: Option<String>,
-    /// Only users of this domain.
+    /// Export only users of this domain.
     #[arg(long)]
     domain: Option<String>,
 }
 
-/// Prints the table and nothing else, to be sent into a file.
+/// Prints only the CSV data, so that the output can be redirected to a file.
 pub(super) async fn export(session: &Session, arguments: ExportArguments) -> Result<()> {
     let mut query = Vec::new();
     for (field, list, name) in
@@ -100,18 +103,18 @@ pub(super) async fn export(session: &Session, arguments: ExportArguments) -> Res
 pub(super) enum TemplateCommand {
     /// List templates.
     List,
-    /// Add a template, or replace the one of that name, from a JSON file (`-` for stdin).
+    /// Add or replace a template from a JSON file (`-` for standard input).
     #[command(after_help = "\
 Example of a file:
   { \"name\": \"sales\", \"quota_bytes\": 5000000000, \"groups\": [\"sales\"],
     \"addresses\": [\"{given}.{surname}\"] }")]
     Put {
-        /// The file. Groups stand in it by name or id.
+        /// The JSON file. Groups are given by name or id.
         file: PathBuf,
     },
-    /// Remove a template; users that were made from it stay as they are.
+    /// Remove a template. Users created from it are not affected.
     Remove {
-        /// Its name.
+        /// Name of the template.
         name: String,
     },
 }
@@ -154,7 +157,7 @@ async fn template_id(session: &Session, name: &str) -> Result<Option<String>> {
     Ok(found.and_then(|one| one["id"].as_str()).map(str::to_owned))
 }
 
-/// The id of a template that must be there.
+/// Returns the id of a template, or an error if the template does not exist.
 pub(super) async fn known_template(session: &Session, name: &str) -> Result<String> {
     template_id(session, name).await?.with_context(|| format!("there is no template {name}"))
 }
@@ -193,7 +196,7 @@ pub(super) async fn import(session: &Session, arguments: ImportArguments) -> Res
     Ok(())
 }
 
-/// The users of a directory as tables.
+/// Fetches the users of an external directory as CSV tables.
 async fn of_directory(session: &Session, file: &Path, domain: Option<&str>) -> Result<Vec<String>> {
     let mut body = toml_file(file)?;
     if let (Some(domain), Some(fields)) = (domain, body.as_object_mut()) {
@@ -210,7 +213,7 @@ async fn of_directory(session: &Session, file: &Path, domain: Option<&str>) -> R
     Ok(tables.filter_map(Value::as_str).map(str::to_owned).collect())
 }
 
-/// Imports one table, or only looks at it. What became of its lines.
+/// Imports one table, or only validates it in a dry run. Returns the result for each row.
 async fn import_table(
     session: &Session,
     options: &Value,
@@ -257,13 +260,15 @@ async fn import_table(
     Ok(rows)
 }
 
-/// A new file that only its owner reads: passwords of others are not overwritten.
+/// Creates a file that only its owner can read. Fails if the file exists, so that earlier passwords
+/// are not overwritten.
 fn passwords_file(path: &Path) -> Result<File> {
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
     file.with_context(|| format!("{} cannot be made", path.display()))
 }
 
-/// Moves the passwords that were generated into the file; they are shown nowhere else.
+/// Moves the generated passwords from the report to the file, so that they are not shown anywhere
+/// else.
 fn keep_passwords(file: &mut File, report: &mut Value) -> Result<()> {
     for row in report["rows"].as_array_mut().into_iter().flatten() {
         let password = row.as_object_mut().and_then(|row| row.remove("password"));
@@ -285,13 +290,15 @@ fn read(file: &Path) -> Result<Vec<u8>> {
     std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))
 }
 
-/// Readings of a table among which somebody has to choose. A script gets no answer: what most tables are saved in will do there.
+/// Returns the character encodings that the user must choose between. A script cannot choose, so
+/// the most common encoding, windows-1252, is accepted without confirmation in non-interactive use.
 fn doubt(found: &Value, is_answered: bool) -> &[Value] {
     let readings = found["doubt"].as_array().map(Vec::as_slice).unwrap_or_default();
     if is_answered || found["charset"] != "windows-1252" { readings } else { &[] }
 }
 
-/// The text of the table, whatever it was saved in. Where that is in doubt, nobody is made until it is said.
+/// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
+/// until `--charset` is given, except in a dry run.
 async fn text_of(
     session: &Session,
     file: &Path,

@@ -1,4 +1,5 @@
-//! `posthouse keeping`: how long deleted items stay, and what is cleaned out by age.
+//! `posthouse keeping`: retention policies, which define how long deleted items are recoverable and
+//! when old mail is deleted.
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
@@ -12,7 +13,7 @@ use super::{
 
 const FOLDERS: &[Column] =
     &[("USER", "user"), ("FOLDER", "folder"), ("DAYS", "days"), ("MESSAGES", "messages")];
-/// The rules that are no folders by name, with what they are called.
+/// The keys and labels of the rules that do not refer to a folder by name.
 const RULES: [(&str, &str); 5] = [
     ("bin", "Deleted items can be got back for"),
     ("junk", "Junk is cleaned out after"),
@@ -21,18 +22,18 @@ const RULES: [(&str, &str); 5] = [
     ("all", "All other folders are cleaned out after"),
 ];
 
-/// Whose mail; without either, that of all domains.
+/// The scope of the policy. Without either option, it applies to all domains.
 #[derive(Debug, Args)]
 pub(super) struct Whose {
-    /// For the users of this domain.
+    /// Apply to the users of this domain.
     #[arg(long, conflicts_with = "user")]
     domain: Option<String>,
-    /// For this user.
+    /// Apply to this user.
     #[arg(long)]
     user: Option<String>,
 }
 
-/// Days, or `None` for what is set further up.
+/// A number of days, or `None` to inherit the value from the enclosing scope.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Days(Option<u32>);
 
@@ -48,7 +49,8 @@ fn days(text: &str) -> Result<Days, String> {
 
 fn folder(text: &str) -> Result<(String, Days), String> {
     let (name, value) = text.rsplit_once('=').ok_or("write it as NAME=DAYS")?;
-    // as the node writes it, or a rule that is there would not be found
+    // The name is normalised as on the server, because an existing rule would otherwise not be
+    // found.
     let mut levels: Vec<_> = name.trim().trim_matches('/').split('/').collect();
     if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case("inbox")) {
         *first = "INBOX";
@@ -58,38 +60,41 @@ fn folder(text: &str) -> Result<(String, Days), String> {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum KeepingCommand {
-    /// Show what holds.
+    /// Show the effective retention policy.
     Show(Whose),
-    /// Change some of it. Each value is a number of days, `off`, or `inherit` for what is set further up.
+    /// Change the retention policy. Each value is a number of days, `off`, or `inherit` to use the
+    /// value of the enclosing scope.
     #[command(after_help = "Examples:\n  posthouse keeping set --domain example.com --bin 60\n  \
         posthouse keeping set --domain example.com --trash 30 --junk 14 --dry-run\n  \
         posthouse keeping set --user anna --trash off --folder Lists/News=90")]
     Set {
         #[command(flatten)]
         whose: Whose,
-        /// How long what was deleted can be got back; at most 365.
+        /// Days for which deleted items are recoverable, up to 365.
         #[arg(long, value_name = "DAYS", value_parser = days, conflicts_with = "user")]
         bin: Option<Days>,
-        /// After how long messages leave Junk and the folders below it.
+        /// Days after which messages are deleted from Junk and its subfolders.
         #[arg(long, value_name = "DAYS", value_parser = days)]
         junk: Option<Days>,
-        /// The same for Trash.
+        /// Days after which messages are deleted from Trash and its subfolders.
         #[arg(long, value_name = "DAYS", value_parser = days)]
         trash: Option<Days>,
-        /// The same for Sent.
+        /// Days after which messages are deleted from Sent and its subfolders.
         #[arg(long, value_name = "DAYS", value_parser = days)]
         sent: Option<Days>,
-        /// The same for all folders of mail without a rule of their own; at least 30.
+        /// Days after which messages are deleted from mail folders that have no rule of their own;
+        /// at least 30.
         #[arg(long, value_name = "DAYS", value_parser = days)]
         all: Option<Days>,
-        /// The same for a folder by its full name.
+        /// Days after which messages are deleted from the folder with this full name.
         #[arg(long = "folder", value_name = "NAME=DAYS", value_parser = folder)]
         folders: Vec<(String, Days)>,
-        /// Save nothing; say what would be cleaned out now.
+        /// Show what would be deleted now, without saving the policy.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Clean out now, and wait for the end. It goes on if this command is stopped.
+    /// Apply the retention policies now and wait for completion. The job continues if this command
+    /// is interrupted.
     Run,
 }
 
@@ -110,7 +115,7 @@ fn words(view: &Value) -> String {
         format!("{what} {days}{}", if own.is_null() { "" } else { ", set here" })
     };
     let (set, inherited) = (&view["set"], &view["inherited"]);
-    // a folder without a rule of its own follows that for all
+    // A folder without its own rule inherits the rule for all folders.
     let all = if set["all"].is_null() { &inherited["all"] } else { &set["all"] };
     let above = |key: &str| if inherited[key].is_null() { all } else { &inherited[key] };
     let mut lines = RULES.map(|(key, what)| line(what, &set[key], above(key))).to_vec();

@@ -1,4 +1,4 @@
-//! `posthouse kept`: the mailboxes of users who were removed.
+//! `posthouse kept`: the retained mailboxes of removed users.
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
@@ -28,58 +28,59 @@ const MESSAGES: &[Column] =
 
 #[derive(Debug, Subcommand)]
 pub(super) enum KeptCommand {
-    /// List them.
+    /// List retained mailboxes.
     List {
-        /// Only names and addresses that contain this.
+        /// Show only names and addresses that contain this text.
         #[arg(default_value = "")]
         search: String,
-        /// Skip so many.
+        /// Number of results to skip.
         #[arg(long, default_value_t = 0)]
         offset: usize,
     },
-    /// Show the folders of one, the messages of a folder, or one message. Stands in the audit log.
+    /// Show the folders of a retained mailbox, the messages in a folder, or one message. The access
+    /// is recorded in the audit log.
     #[command(
         after_help = "Examples:\n  posthouse kept open anna\n  posthouse kept open anna INBOX --search invoice\n  posthouse kept open anna INBOX 17"
     )]
     Open {
-        /// The name or address that the user had, or the id.
+        /// The former user's name or address, or the mailbox id.
         name: String,
         /// Full name of a folder.
         folder: Option<String>,
         /// Number of a message.
         number: Option<u32>,
-        /// Only messages with this in subject, sender or recipients.
+        /// Show only messages with this text in the subject, sender or recipients.
         #[arg(long, default_value = "")]
         search: String,
-        /// Skip so many messages.
+        /// Number of messages to skip.
         #[arg(long, default_value_t = 0)]
         offset: usize,
     },
-    /// Give one to a user, as a folder with all folders below it.
+    /// Transfer a retained mailbox to a user, as a folder with subfolders.
     Give {
-        /// The name or address that the user had, or the id.
+        /// The former user's name or address, or the mailbox id.
         name: String,
-        /// Who gets it: login name or address.
+        /// Login name or address of the user who receives the mailbox.
         user: String,
     },
-    /// Make the user again, with the mailbox as it is.
+    /// Recreate the user and reconnect the retained mailbox.
     Revive {
-        /// The name or address that the user had, or the id.
+        /// The former user's name or address, or the mailbox id.
         name: String,
-        /// Another login name; needed where the old one is taken or not known.
+        /// A different login name. Required if the old name is taken or unknown.
         #[arg(long = "as", value_name = "NAME")]
         new_name: Option<String>,
-        /// Another domain; left out: the old one, or else the primary one.
+        /// A different domain. Defaults to the old domain or, failing that, the primary domain.
         #[arg(long)]
         domain: Option<String>,
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Erase one for good.
+    /// Permanently erase a retained mailbox.
     Erase {
-        /// The name or address that the user had, or the id.
+        /// The former user's name or address, or the mailbox id.
         name: String,
-        /// Really do it; without this it only says what would be erased.
+        /// Confirm the erasure. Without this option, the command only shows what would be erased.
         #[arg(long)]
         yes: bool,
     },
@@ -104,7 +105,7 @@ async fn find(session: &Session, name: &str) -> Result<Value> {
     }
 }
 
-/// Prints a list with times and sizes as people read them.
+/// Prints a list with human-readable times and sizes.
 fn print(session: &Session, mut list: Value, columns: &[Column]) -> Result<()> {
     let rows = if list.is_array() { &mut list } else { &mut list["items"] };
     for row in rows.as_array_mut().into_iter().flatten().filter(|_| !session.json) {

@@ -1,4 +1,4 @@
-//! What becomes of the mail of those who left.
+//! Shows and sets how mail for leavers is handled.
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
@@ -6,25 +6,25 @@ use serde_json::{Value, json};
 
 use super::Session;
 
-/// What becomes of it.
+/// How mail for a leaver is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Choice {
-    /// What the domain says.
+    /// Use the domain's policy.
     Domain,
-    /// It goes to the mailbox, as before.
+    /// Continue to deliver the mail to the mailbox.
     Keep,
-    /// Somebody else gets it.
+    /// Forward the mail to another recipient.
     Forward,
-    /// Whoever sends it is told that it is not taken.
+    /// Reject the mail.
     Reject,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct LeaverArguments {
-    /// What becomes of the mail; left out: show what holds.
+    /// How to handle the mail. If omitted, the current policy is shown.
     #[arg(value_enum)]
     mail: Option<Choice>,
-    /// Who gets forwarded mail: a name in the same domain, or an address.
+    /// The forwarding recipient: a name in the same domain, or an address.
     #[arg(long, required_if_eq("mail", "forward"))]
     to: Option<String>,
     /// Keep a copy of forwarded mail in the mailbox.
@@ -32,7 +32,7 @@ pub(super) struct LeaverArguments {
     copy: bool,
 }
 
-/// Shows or says it for a user or a domain.
+/// Shows or sets the leaver policy of a user or a domain.
 pub(super) async fn mail(
     session: &Session,
     kind: &str,

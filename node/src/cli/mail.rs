@@ -1,5 +1,5 @@
-//! `posthouse message`, `posthouse dns`, `posthouse sender`, `posthouse script`, `posthouse rules`: where a message is, what DNS lacks, whose mail is never
-//! wanted, and how it is sorted.
+//! `posthouse message`, `dns`, `sender`, `script` and `rules`: message tracking, DNS checks, sender
+//! allow and block lists, Sieve scripts and users' mail rules.
 
 use std::path::{Path, PathBuf};
 
@@ -16,57 +16,60 @@ use super::{
 const RECORDS: &[Column] =
     &[("STATE", "state"), ("TYPE", "kind"), ("NAME", "name"), ("VALUE", "value"), ("NOW", "now")];
 
-/// Which messages.
+/// Selects messages.
 #[derive(Debug, Args)]
 pub(super) struct MessageArguments {
-    /// An address, a domain such as @example.com, the address of a host, or an id from the logs; left out: the newest.
+    /// An address, a domain such as @example.com, an IP address, or a message id from the logs. By
+    /// default, the newest messages are shown.
     #[arg(default_value = "")]
     text: String,
-    /// Only those that were refused.
+    /// Show only rejected messages.
     #[arg(long)]
     refused: bool,
-    /// Only those that went into the folder for spam.
+    /// Show only messages that were delivered to Junk.
     #[arg(long)]
     junk: bool,
-    /// At most so many messages.
+    /// Maximum number of messages.
     #[arg(long, default_value_t = 20)]
     limit: usize,
-    /// Say that the message of this id was judged wrongly, and what it is: its words are learnt.
+    /// Report the message with this id as misclassified, and train the spam filter with the correct
+    /// classification.
     #[arg(long, value_name = "WHAT", conflicts_with_all = ["refused", "junk"])]
     is: Option<Opinion>,
-    /// With --is wanted: always take mail of its author, if that is proven.
+    /// With --is wanted: add the author to the allow list, if the author's address was
+    /// authenticated.
     #[arg(long, requires = "is")]
     allow: bool,
 }
 
-/// What a message is.
+/// The correct classification of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Opinion {
-    /// It was taken for spam.
+    /// The message was wrongly classified as spam.
     Wanted,
-    /// It was missed.
+    /// The message is spam that was not detected.
     Spam,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum RulesCommand {
-    /// Print them, as `set` takes them.
+    /// Print a user's rules in the format that `set` accepts.
     Show {
         /// Login name or address.
         user: String,
     },
-    /// Replace them. A script that was written by hand stays stored, out of use.
+    /// Replace a user's rules. A hand-written Sieve script is deactivated but remains stored.
     Set {
         /// Login name or address.
         user: String,
-        /// JSON as `show` prints it; `-`: standard input.
+        /// A JSON file in the format that `show` prints, or `-` for standard input.
         file: PathBuf,
     },
-    /// Turn the out-of-office reply on, or off; the rules stay.
+    /// Enable or disable the out-of-office reply. The rules are not changed.
     Away {
         /// Login name or address.
         user: String,
-        /// What people read; left out: nobody is answered.
+        /// The text of the reply. If omitted, the reply is disabled.
         text: Option<String>,
         /// Last day, such as 2026-12-24.
         #[arg(long, requires = "text")]
@@ -169,7 +172,8 @@ fn is_same_entry(typed: &str, stored: &str) -> bool {
     [Some(typed), domain].into_iter().flatten().any(|form| form.eq_ignore_ascii_case(stored))
 }
 
-/// Returns the lists as they are then.
+/// Moves `senders` to the list that `action` selects, or removes them from both lists. Returns the
+/// updated lists.
 async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String]) -> Result<Value> {
     let mut lists = session.get(path).await?;
     for (name, own) in [("allow", Wish::Allow), ("block", Wish::Block)] {
@@ -185,32 +189,33 @@ async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String])
     session.put(path, &lists).await
 }
 
-/// What becomes of a sender's mail.
+/// How mail from a sender is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Wish {
-    /// Always taken, if it is proven to come from there.
+    /// Always accept the mail, if the sender is authenticated.
     Allow,
-    /// Never taken.
+    /// Always reject the mail.
     Block,
-    /// As the rating says.
+    /// Remove the sender from both lists, so that the spam score decides.
     Forget,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum SenderCommand {
-    /// Show the lists.
+    /// Show the allow list and the block list.
     List {
-        /// Those of a domain.
+        /// Show the lists of this domain.
         #[arg(long)]
         domain: Option<String>,
     },
-    /// Say what becomes of the mail of an address, a domain or a network.
+    /// Allow or block an address, a domain or a network.
     Set {
-        /// What becomes of it.
+        /// How to handle the mail.
         wish: Wish,
-        /// Such as news@example.com, example.com, 192.0.2.0/24 or the group of networks @partners.
+        /// Senders, such as news@example.com, example.com, 192.0.2.0/24 or the network group
+        /// @partners.
         senders: Vec<String>,
-        /// Only for recipients in this domain.
+        /// Apply only to recipients in this domain.
         #[arg(long)]
         domain: Option<String>,
     },
@@ -218,17 +223,17 @@ pub(super) enum SenderCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ScriptCommand {
-    /// Print it.
+    /// Print the script.
     Show {
-        /// That of a domain.
+        /// Print the script of this domain.
         #[arg(long)]
         domain: Option<String>,
     },
-    /// Use a script, or none if the file is empty. It is checked first.
+    /// Validate and activate a script. An empty file removes the script.
     Set {
-        /// The file; `-`: standard input.
+        /// The script file, or `-` for standard input.
         file: PathBuf,
-        /// For mail of this domain's users only.
+        /// Apply the script only to mail for this domain's users.
         #[arg(long)]
         domain: Option<String>,
     },

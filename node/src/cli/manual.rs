@@ -1,4 +1,4 @@
-//! Manual pages and completions, made from the command line itself.
+//! Generates man pages and shell completions from the command-line definition.
 
 use std::{io::Write, path::PathBuf};
 
@@ -8,7 +8,7 @@ use clap_complete::Shell;
 
 use super::Arguments;
 
-/// For which shell.
+/// Selects the shell.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -20,17 +20,17 @@ pub(super) struct CompletionsArguments {
     shell: Shell,
 }
 
-/// Where to.
+/// Selects the output directory.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   posthouse manual ~/.local/share/man/man1        then: man posthouse, man posthouse-user-add")]
 pub(super) struct ManualArguments {
-    /// The folder; it is made if it is missing.
+    /// The output directory. It is created if it does not exist.
     folder: PathBuf,
 }
 
-/// Prints the completions.
+/// Prints the completion script.
 pub(super) fn completions(arguments: &CompletionsArguments) -> Result<()> {
     let mut text = Vec::new();
     clap_complete::generate(arguments.shell, &mut Arguments::command(), "posthouse", &mut text);
@@ -40,7 +40,7 @@ pub(super) fn completions(arguments: &CompletionsArguments) -> Result<()> {
     }
 }
 
-/// Writes a page for each command.
+/// Writes a man page for each command.
 pub(super) fn manual(arguments: &ManualArguments) -> Result<()> {
     let folder = &arguments.folder;
     let write = || {

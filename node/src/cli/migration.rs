@@ -1,4 +1,4 @@
-//! `posthouse migration`: moving here from another server, or from files.
+//! `posthouse migration`: migrates data from another server or from files.
 
 mod origins;
 mod progress;
@@ -21,127 +21,134 @@ const FOUND: &[Column] = &[("NAME THERE", "login"), ("USER HERE", "user"), ("FIL
 
 #[derive(Debug, Args)]
 pub(super) struct Which {
-    /// Name of the move.
+    /// Name of the migration.
     name: String,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Who {
-    /// Name of the move.
+    /// Name of the migration.
     name: String,
-    /// Names or addresses here; all of the move if left out.
+    /// Local user names or addresses. Defaults to all users of the migration.
     users: Vec<String>,
-    /// Do not wait for the end.
+    /// Do not wait for completion.
     #[arg(long)]
     no_wait: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrationCommand {
-    /// List the moves.
+    /// List migrations.
     List,
-    /// Say where mail, calendars and contacts are. Nothing is fetched yet.
+    /// Create a migration and define its sources of mail, calendars and contacts. Nothing is copied
+    /// yet.
     #[command(
         after_help = "Examples:\n  posthouse migration add old --imap old.example.com --administrator admin\n  posthouse migration add old --imap old.example.com --dav https://old.example.com/dav/\n  posthouse migration add archives --files /srv/old-mail"
     )]
     Add {
-        /// What the move is called.
+        /// A name for the migration.
         name: String,
         #[command(flatten)]
         origins: Box<Origins>,
     },
-    /// Show what was chosen.
+    /// Show the settings of a migration.
     Show(Which),
-    /// Change it: at_once=8, every_minutes=15.
+    /// Change the settings of a migration: at_once=8, every_minutes=15.
     Set {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// field=value
+        /// Settings as field=value.
         fields: Vec<String>,
-        /// Other origins, or other passwords: all of them are given anew.
+        /// New sources or passwords. To change any of them, give all of them again.
         #[command(flatten)]
         origins: Box<Origins>,
     },
-    /// Show who has files at its place, and who that is here.
+    /// List the users found in a file source, and the local users that they map to.
     Found(Which),
-    /// Add people, or change their names and passwords at the old server.
+    /// Add users to a migration, or change their names and passwords on the source server.
     People {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// USER, or USER=NAME where the old server does not know them by their address.
+        /// USER, or USER=NAME if the login name on the source server is not the user's address.
         users: Vec<String>,
-        /// All users of this domain.
+        /// Add all users of this domain.
         #[arg(long)]
         domain: Option<String>,
-        /// The old server knows those of --domain by their names alone.
+        /// The source server identifies the users of --domain by name, without the domain.
         #[arg(long, requires = "domain")]
         short_names: bool,
-        /// All who have files at its place and are users here.
+        /// Add all local users who were found in the file source.
         #[arg(long)]
         found: bool,
-        /// Lines of `user here;name there;password there`; `-` for standard input.
+        /// A file with lines of the form `local user;source name;source password`, or `-` for
+        /// standard input.
         #[arg(long)]
         file: Option<PathBuf>,
     },
-    /// Take people out of it. What has come stays.
+    /// Remove users from a migration. Data that was already migrated remains.
     Drop {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// Names or addresses here.
+        /// Local user names or addresses.
         #[arg(required = true)]
         users: Vec<String>,
     },
-    /// Sign on there and count. Stores nothing.
+    /// Sign in to the source and count the items. Nothing is stored.
     Survey(Who),
-    /// Also say what would not come, and how long it takes. Stores nothing.
+    /// Perform a dry run: like `survey`, but also report what would not be migrated and estimate
+    /// the duration. Nothing is stored.
     Rehearse(Who),
-    /// Bring what is new, once.
+    /// Copy new items once.
     Run(Who),
-    /// Bring what is new again and again, for all who are not switched.
+    /// Copy new items continuously for all users who have not been switched.
     Start(Which),
-    /// End all runs. The next one goes on from there.
+    /// Stop all runs. The next run resumes where they stopped.
     Stop(Which),
-    /// Show how far everybody is.
+    /// Show the progress of each user.
     Status(Which),
-    /// Show somebody's folders, and what did not come.
+    /// Show a user's folders and the items that were not migrated.
     Report {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// Name or address here.
+        /// Local user name or address.
         user: String,
     },
-    /// Pass mail on to the old server for who is not switched yet, and for addresses that are unknown here.
+    /// Enable split-domain routing: relay mail to the source server for users who have not been
+    /// switched and for unknown addresses.
     Share {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// The domain that both servers have.
+        /// The domain that both servers share.
         domain: String,
         #[command(flatten)]
         server: Server,
     },
-    /// From now on these people work here: their mail is delivered here, and they get a last run.
+    /// Cut users over to this server. Their mail is delivered here from now on, and a final run
+    /// copies the remaining items.
     Switch {
-        /// Name of the move.
+        /// Name of the migration.
         name: String,
-        /// Names or addresses here.
+        /// Local user names or addresses.
         #[arg(required_unless_present_any = ["domain", "all"])]
         users: Vec<String>,
-        /// All of this domain.
+        /// Switch all users of this domain.
         #[arg(long, conflicts_with = "users")]
         domain: Option<String>,
-        /// All of the move.
+        /// Switch all users of the migration.
         #[arg(long, conflicts_with_all = ["users", "domain"])]
         all: bool,
-        /// Back to the old server. What came here meanwhile stays here.
+        /// Switch back to the source server. Mail that was delivered here in the meantime remains
+        /// here.
         #[arg(long)]
         back: bool,
-        /// Do not wait for the last run.
+        /// Do not wait for the final run.
         #[arg(long)]
         no_wait: bool,
     },
-    /// End it: its passwords go, its reports stay, and mail of all its people is delivered here.
+    /// Finish a migration. Its passwords are deleted, its reports are kept, and mail for all its
+    /// users is delivered here.
     Finish(Which),
-    /// Remove it with its reports. What has come stays.
+    /// Remove a migration and its reports. Data that was already migrated remains.
     Remove(Which),
 }
 
@@ -153,7 +160,7 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The path of a move.
+/// Returns the API path of the migration with this name or id.
 async fn path(session: &Session, name: &str) -> Result<String> {
     let all = session.get("migrations").await?;
     let is_it =
@@ -165,7 +172,7 @@ async fn path(session: &Session, name: &str) -> Result<String> {
     }
 }
 
-/// `None`: all.
+/// Resolves user names to ids. Returns `None`, which selects all users, if no names are given.
 async fn ids(session: &Session, users: &[String]) -> Result<Option<Vec<String>>> {
     let mut ids = Vec::new();
     for user in users {
@@ -181,7 +188,8 @@ async fn domain_id(session: &Session, domain: Option<String>) -> Result<Option<S
     }
 }
 
-/// The password is the rest of its line, whatever is in it.
+/// Reads lines of the form `user;login;password`. The password is the rest of the line and may
+/// contain separators.
 fn people_in(file: &Path) -> Result<Vec<Value>> {
     let all = match file.to_str() {
         Some("-") => std::io::read_to_string(std::io::stdin()),

@@ -1,4 +1,5 @@
-//! `posthouse network`, `posthouse time`, `posthouse pickup`: what is named once, and mail that waits at another server.
+//! `posthouse network`, `posthouse time` and `posthouse pickup`: named network groups, named time
+//! ranges and ETRN polling.
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -18,27 +19,28 @@ const PICKUPS: &[Column] = &[
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NamedCommand {
-    /// Show all.
+    /// List all entries.
     List,
-    /// Make one, or replace it.
+    /// Create or replace an entry.
     Set {
-        /// Its name.
+        /// Name of the entry.
         name: String,
-        /// What it has, such as 192.0.2.0/24 or 'Mon-Fri 08:00-18:00'.
+        /// Its networks or times, such as 192.0.2.0/24 or 'Mon-Fri 08:00-18:00'.
         #[arg(required = true)]
         parts: Vec<String>,
-        /// For people.
+        /// A description.
         #[arg(long, default_value = "")]
         description: String,
     },
-    /// Remove one that nothing names.
+    /// Remove an entry that is not in use.
     Remove {
-        /// Its name.
+        /// Name of the entry.
         name: String,
     },
 }
 
-/// `path` is `networks` or `times`, and so is the field that holds the parts.
+/// Runs a command on network groups or time ranges. `path` is `networks` or `times`, which is also
+/// the name of the field that holds the values.
 async fn named(
     session: &Session,
     command: NamedCommand,
@@ -67,39 +69,39 @@ pub(super) async fn time(session: &Session, command: NamedCommand) -> Result<()>
     named(session, command, "times", TIMES).await
 }
 
-/// A server that is asked for mail.
+/// A server that is polled with ETRN.
 #[derive(Debug, Args)]
 pub(super) struct NewPickup {
     #[command(flatten)]
     server: Server,
-    /// Domains whose mail it sends then; left out: all of this cluster.
+    /// A domain to request mail for. Defaults to all domains of this cluster.
     #[arg(long = "domain")]
     domains: Vec<String>,
-    /// Minutes from one time to the next.
+    /// Polling interval in minutes.
     #[arg(long, default_value_t = 15)]
     every: u32,
-    /// Only in these times: a name of `posthouse time list`.
+    /// Poll only during this time range, named as in `posthouse time list`.
     #[arg(long, default_value = "")]
     during: String,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum PickupCommand {
-    /// Show all.
+    /// List the polled servers.
     List,
-    /// Ask a server regularly.
+    /// Poll a server at regular intervals.
     #[command(
         after_help = "Example:\n  posthouse pickup add mail.provider.example --user company --every 10 --during office"
     )]
     Add(Box<NewPickup>),
-    /// Ask one now; shows what both sides say.
+    /// Poll a server now and show the SMTP transcript.
     Ask {
-        /// Its name or id; left out: the only one.
+        /// Host name or id of the server. Can be omitted if there is only one.
         server: Option<String>,
     },
-    /// Ask one no more.
+    /// Stop polling a server.
     Remove {
-        /// Its name or id.
+        /// Host name or id of the server.
         server: String,
     },
 }

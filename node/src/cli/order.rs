@@ -1,4 +1,4 @@
-//! Orders to the cluster: shown first, asked for, then given.
+//! Runs cluster operations: shows the plan, asks for confirmation and submits the operation.
 
 use std::io::IsTerminal;
 
@@ -9,19 +9,20 @@ use serde_json::json;
 
 use super::{Session, output::visible};
 
-/// Whether to do it.
+/// Confirmation options.
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct Confirm {
-    /// Only say what would be done.
+    /// Show what would be done without doing it.
     #[arg(long)]
     dry_run: bool,
-    /// Do it without asking.
+    /// Do not ask for confirmation.
     #[arg(long, short)]
     yes: bool,
 }
 
 impl Confirm {
-    /// After what it means has been said: true to do it, false for a dry run. Asks where that is left open; a no is an error.
+    /// Returns true to proceed, or false for a dry run. Prompts unless `--yes` was given, and
+    /// returns an error if the user declines. The caller must show the plan first.
     fn given(self, json: bool) -> Result<bool> {
         if self.dry_run {
             return Ok(false);
@@ -31,7 +32,7 @@ impl Confirm {
     }
 }
 
-/// Asks the administrator to go on; an error where nobody can be asked.
+/// Asks the administrator whether to continue. Returns an error if the session is not interactive.
 pub(super) fn asks(json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
         bail!("nothing was changed: add --yes to do it without being asked, or --dry-run");
@@ -43,7 +44,8 @@ pub(super) fn asks(json: bool) -> Result<bool> {
 }
 
 impl Session {
-    /// Says what the order will do, asks, and does it. `done`: what to say then.
+    /// Shows the plan of an operation, asks for confirmation and submits it. `done` is the success
+    /// message.
     pub(super) async fn order(
         &self,
         order: ClusterOrder,
@@ -56,7 +58,8 @@ impl Session {
         }
     }
 
-    /// The same without the last word; `None` after a dry run, which has said everything.
+    /// Does the same as `run_operation` without printing the success message. Returns `None` after
+    /// a dry run, whose output is already complete.
     pub(super) async fn give_if_wanted(
         &self,
         order: ClusterOrder,
@@ -93,13 +96,13 @@ impl Session {
         serde_json::from_value(answer).context("the node's answer is not the one of this version")
     }
 
-    /// The state of the cluster.
+    /// Fetches the cluster status.
     pub(super) async fn cluster(&self) -> Result<ClusterStatus> {
         let answer = self.get("cluster").await?;
         serde_json::from_value(answer).context("the node's answer is not the one of this version")
     }
 
-    /// The number of a node that is named by number, host name or the first label of it.
+    /// Resolves a node number, a host name or the first label of a host name to a node id.
     pub(super) async fn node_id(&self, name: &str) -> Result<u64> {
         if let Ok(id) = name.parse() {
             return Ok(id);

@@ -1,14 +1,14 @@
-//! Answers of the API as tables or JSON.
+//! Prints API responses as tables or JSON.
 
 use anyhow::Result;
 use serde_json::Value;
 
 use super::Session;
 
-/// A column: heading, and the JSON key that fills it.
+/// A table column: its heading and the JSON key of its values.
 pub(super) type Column = (&'static str, &'static str);
 
-/// Widest cell in characters; longer ones are cut.
+/// The maximum width of a cell in characters. Longer values are truncated.
 const MAX_CELL: usize = 60;
 
 impl Session {
@@ -37,7 +37,7 @@ impl Session {
         Ok(())
     }
 
-    /// Prints one object, a line a field.
+    /// Prints an object, one field per line.
     pub(super) fn print_object(&self, value: &Value) -> Result<()> {
         if self.json {
             return print_json(value);
@@ -46,7 +46,7 @@ impl Session {
         Ok(())
     }
 
-    /// Says that something was done; with `--json` the object.
+    /// Prints a success message or, with `--json`, the resulting object.
     pub(super) fn done(&self, text: &str, value: &Value) -> Result<()> {
         if self.json {
             return print_json(value);
@@ -67,7 +67,8 @@ fn print_table(rows: &[Vec<String>]) {
     }
 }
 
-/// Lines of a table whose columns are as wide as their widest cell; the first row is the heading.
+/// Renders a table in which each column is as wide as its widest cell. The first row is the
+/// heading.
 pub(super) fn table(rows: &[Vec<String>]) -> Vec<String> {
     let columns = rows.first().map_or(0, Vec::len);
     let width = |column: usize| {
@@ -121,7 +122,8 @@ fn cell(row: &Value, key: &str) -> String {
     text
 }
 
-/// A value in words; control characters of what came from outside are escaped.
+/// Formats a value for display. Control characters in strings are replaced, because the strings may
+/// be untrusted.
 fn text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
@@ -133,7 +135,8 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// A control character, such as one of an escape code, made harmless.
+/// Replaces a control character with U+FFFD, so that untrusted text cannot send escape codes to the
+/// terminal.
 pub(super) fn visible(character: char) -> char {
     if character.is_control() { '\u{fffd}' } else { character }
 }

@@ -1,4 +1,4 @@
-//! A place in one line.
+//! Parses backup targets from paths and URLs.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use posthouse_remote_storage::Location;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-/// How places are written.
+/// The help text that describes the syntax of backup targets.
 pub(super) const HELP: &str = "\
 Places:
   /mnt/backup/mail
@@ -16,16 +16,18 @@ Places:
   nfs://nas.example.com/EXPORT?path=FOLDER&uid=1000&gid=1000
   https://ACCESS-KEY@s3.example.com/BUCKET/FOLDER?region=eu-1          also: host_style=true, fingerprint=AB:CD:…";
 
-/// The secret of a place.
+/// The credentials of a backup target.
 #[derive(Debug, Args)]
 pub(super) struct PlaceSecret {
-    /// The password of the share, or the secret key of S3, is the first line of this file. Left out: it is asked for.
+    /// Read the share password or the S3 secret key from the first line of this file instead of
+    /// prompting for it.
     #[arg(long)]
     pub(super) secret_file: Option<PathBuf>,
 }
 
 impl PlaceSecret {
-    /// Empty if the place needs none.
+    /// Reads the secret from the file or prompts for it. Returns an empty string if no file is
+    /// given and the target needs no secret.
     pub(super) fn of(&self, location: &Location) -> Result<Zeroizing<String>> {
         match &self.secret_file {
             Some(path) => first_line(path),
@@ -44,14 +46,14 @@ impl PlaceSecret {
     }
 }
 
-/// Of a file with a secret.
+/// Reads the first line of a file that contains a secret.
 pub(super) fn first_line(path: &Path) -> Result<Zeroizing<String>> {
     let text = std::fs::read_to_string(path).map(Zeroizing::new);
     let text = text.with_context(|| format!("{} cannot be read", path.display()))?;
     Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()))
 }
 
-/// See [`HELP`].
+/// Parses a backup target in the syntax that [`TARGET_HELP`] describes.
 pub(super) fn location(text: &str) -> Result<Location> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return Ok(Location::folder(std::path::absolute(text)?));

@@ -1,4 +1,4 @@
-//! `posthouse ports`: where the services of this node listen, without an editor for `node.toml`.
+//! `posthouse ports`: shows and changes the listening ports in `node.toml`.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use posthouse_datadir::{
     ports::{PortChange, change, lines},
 };
 
-/// What to change.
+/// The port changes.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -18,11 +18,12 @@ Examples:
   posthouse ports smtp=2525
   posthouse ports smtp=usual")]
 pub(crate) struct PortsArguments {
-    /// `SERVICE=PORT`, `SERVICE=off` or `SERVICE=usual`; nothing: only show them.
+    /// `SERVICE=PORT`, `SERVICE=off` or `SERVICE=usual`. Without arguments, the ports are only
+    /// shown.
     changes: Vec<PortChange>,
 }
 
-/// Shows the ports of a data folder, or changes them for the next start of the node.
+/// Shows the ports configured in a data directory, or changes them for the next start of the node.
 pub(crate) fn command(data: &Path, arguments: &PortsArguments) -> Result<()> {
     crate::owner::act_as_owner(data)?;
     let layout = Layout::create(data)?;

@@ -1,4 +1,5 @@
-//! `posthouse cluster recover`: one order for everything that stands still since nodes were lost, and waiting until it is done.
+//! `posthouse cluster recover`: recovers, in one operation, every group that lost its quorum with
+//! the lost nodes, and waits for completion.
 
 use std::{
     path::Path,
@@ -12,12 +13,12 @@ use posthouse_http::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus}
 
 use super::{Session, order::Confirm};
 
-/// How long it is waited for. The node goes on by itself after that.
+/// How long the command waits. The node continues the recovery after that.
 const PATIENCE: Duration = Duration::from_secs(300);
-/// How often the node is asked.
+/// The interval at which the cluster status is polled.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Without whom to go on.
+/// The nodes that are permanently lost.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Run it on a node that is left. It says first what may be missing. The lost nodes must be off: whatever they still take is lost.
@@ -27,14 +28,14 @@ Examples:
   posthouse cluster recover --lost n1,n3            of three nodes two are lost
   posthouse cluster recover                         the lost ones are removed already, but stores still stand still")]
 pub(super) struct RecoverArguments {
-    /// Numbers or host names of all nodes that will never come back, with commas between them.
+    /// Comma-separated numbers or host names of all nodes that are permanently lost.
     #[arg(long, value_delimiter = ',')]
     lost: Vec<String>,
     #[command(flatten)]
     confirm: Confirm,
 }
 
-/// Gives the order and waits.
+/// Submits the recovery operation and waits for it to complete.
 pub(super) async fn recover(
     session: &Session,
     data: &Path,
@@ -57,7 +58,8 @@ pub(super) async fn recover(
     session.done("Done: everything that is left goes on.", &serde_json::to_value(&outcome)?)
 }
 
-/// Until the node says that it is done. It may start anew meanwhile, and be found at another port then.
+/// Polls until the node reports that recovery is complete. The node may restart in the meantime and
+/// listen on a different port.
 async fn wait(session: &Session, data: &Path) -> Result<ClusterStatus> {
     let begin = Instant::now();
     let mut told = String::new();

@@ -1,4 +1,4 @@
-//! `posthouse relay`: the server that takes mail for outside.
+//! `posthouse relay`: the relay host (smart host) for outbound mail.
 
 use std::path::PathBuf;
 
@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 
 use super::Session;
 
-/// How the connection is protected.
+/// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Protection {
-    /// STARTTLS, or nothing is sent.
+    /// Require STARTTLS.
     Starttls,
-    /// From the first byte on, mostly at port 465.
+    /// Use implicit TLS, usually on port 465.
     Tls,
-    /// Not at all: for a server in the same network.
+    /// Do not use TLS. Suitable for a server on the same network.
     None,
 }
 
@@ -30,27 +30,27 @@ pub(super) enum DkimSignatures {
     None,
 }
 
-/// A server, and how to sign on there.
+/// An SMTP server and the credentials for it.
 #[derive(Debug, Args)]
 pub(super) struct Server {
-    /// Its name, and its port behind a colon if that is another than usual.
+    /// Host name, followed by :PORT if the port is not the default.
     host: String,
-    /// How the connection is protected.
+    /// TLS mode of the connection.
     #[arg(long, value_enum, default_value = "starttls")]
     tls: Protection,
-    /// Name to sign on with. The password is asked for.
+    /// User name for authentication. The password is prompted for.
     #[arg(long)]
     user: Option<String>,
     /// Read the password from standard input.
     #[arg(long, requires = "user")]
     password_stdin: bool,
-    /// Certificates of the authorities that the server's may come from, if the system does not know them.
+    /// CA certificates for verifying the server, if they are not in the system trust store.
     #[arg(long)]
     ca_file: Option<PathBuf>,
 }
 
 impl Server {
-    /// As the API takes it. Asks for the password.
+    /// Returns the server in the API's format. Prompts for the password.
     pub(super) fn body(self) -> Result<Value> {
         let Self { host, tls, user, password_stdin, ca_file } = self;
         let (name, port) = host_and_port(&host)?;
@@ -74,16 +74,17 @@ impl Server {
 
 #[derive(Debug, Args)]
 pub(super) struct Whose {
-    /// Only for mail of this domain's senders.
+    /// Apply only to mail from senders in this domain.
     #[arg(long)]
     domain: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum RelayCommand {
-    /// Show it.
+    /// Show the relay host.
     Show(Whose),
-    /// Send mail for outside by a server: your provider's, or the one that your company has already.
+    /// Send outbound mail through a relay host, such as your provider's server or an existing
+    /// company gateway.
     #[command(
         after_help = "Examples:\n  posthouse relay set smtp.provider.example --user company\n  posthouse relay set gateway.example.com:25 --tls none --domain example.com"
     )]
@@ -96,14 +97,15 @@ pub(super) enum RelayCommand {
         #[command(flatten)]
         whose: Whose,
     },
-    /// Sign on there and ask whether it takes mail, without sending any; shows what both sides say.
+    /// Authenticate to the relay host and check that it accepts a recipient, without sending mail.
+    /// Shows the SMTP transcript.
     Test {
-        /// An address outside.
+        /// An external recipient address.
         recipient: String,
         #[command(flatten)]
         whose: Whose,
     },
-    /// Send mail to the mail hosts of its domains again.
+    /// Remove the relay host and deliver directly to the MX hosts of the recipient domains.
     Remove(Whose),
 }
 
@@ -138,7 +140,7 @@ pub(super) async fn relay(session: &Session, command: RelayCommand) -> Result<()
     }
 }
 
-/// What a server and this one said, and how it ended.
+/// Prints the SMTP transcript of a connection test, followed by its result.
 pub(super) fn show_talk(session: &Session, tried: &Value, good: &str) -> Result<()> {
     if session.json {
         return session.print_object(tried);
@@ -170,7 +172,7 @@ pub(super) fn password(user: &str, from_stdin: bool) -> Result<String> {
         .context("no terminal to ask for the password: use --password-stdin")
 }
 
-/// `host`, `host:port`, `[address]:port`.
+/// Parses `host`, `host:port` or `[address]:port`.
 pub(super) fn host_and_port(text: &str) -> Result<(String, Option<u16>)> {
     match text.rsplit_once(':').filter(|(host, _)| !host.contains(':') || host.ends_with(']')) {
         Some((host, port)) => {

@@ -10,13 +10,13 @@ use super::{Session, cluster_screen::size};
 pub(super) struct RemoveUser {
     /// Login name or address.
     name: String,
-    /// Remove the mailbox too, for good.
+    /// Also delete the mailbox permanently.
     #[arg(long, conflicts_with = "mail_to")]
     with_mailbox: bool,
-    /// Who gets the mailbox, as a folder with all folders below it: login name or address.
+    /// Transfer the mailbox to this user (login name or address), as a folder with subfolders.
     #[arg(long, value_name = "USER")]
     mail_to: Option<String>,
-    /// Only say what would be done.
+    /// Show what would be done without doing it.
     #[arg(long)]
     dry_run: bool,
 }

@@ -1,4 +1,4 @@
-//! Rooms and equipment.
+//! `posthouse resource`: rooms and equipment.
 
 use anyhow::{Context, Result};
 use clap::Subcommand;
@@ -23,61 +23,62 @@ const RESOURCES: &[Column] = &[
 pub(super) enum ResourceCommand {
     /// List rooms and equipment.
     List(ListArguments),
-    /// Show one.
+    /// Show a resource.
     Show {
-        /// Its name.
+        /// Name of the resource.
         name: String,
     },
-    /// Add a room or a thing; those of a directory appear by themselves.
+    /// Add a room or a piece of equipment. Resources from an external directory are added
+    /// automatically.
     #[command(after_help = "\
 Examples:
   posthouse resource add 'room 12' reception --address room12 --capacity 8 --place '2nd floor'
   posthouse resource add projector anna --equipment")]
     Add {
-        /// Its name.
+        /// Name of the resource.
         name: String,
-        /// Users and groups who look after it and get the mail for it.
+        /// Users and groups who manage the resource and receive its mail.
         managers: Vec<String>,
-        /// Local part of its address; without one it gets no mail.
+        /// Local part of the resource's address. A resource without an address receives no mail.
         #[arg(long)]
         address: Option<String>,
-        /// Name as it is shown.
+        /// Display name.
         #[arg(long, default_value = "")]
         display_name: String,
-        /// A thing, not a room.
+        /// Create equipment instead of a room.
         #[arg(long, conflicts_with = "capacity")]
         equipment: bool,
         /// How many people the room holds.
         #[arg(long)]
         capacity: Option<u32>,
-        /// Where it is.
+        /// Location of the resource.
         #[arg(long, default_value = "")]
         place: String,
     },
     /// Change fields: `capacity=12 'place=3rd floor' room=true window_days=365 ask_managers=true`.
     #[command(visible_alias = "edit")]
     Set(SetArguments),
-    /// Remove it; one of a directory comes back.
+    /// Remove a resource. A resource from an external directory is added again automatically.
     Remove {
-        /// Its name.
+        /// Name of the resource.
         name: String,
     },
-    /// Say who looks after it and gets the mail for it, in place of those until now.
+    /// Replace the managers of a resource, who also receive its mail.
     #[command(after_help = "\
 Example:
   posthouse resource managers 'room 12' anna reception")]
     Managers {
-        /// Its name.
+        /// Name of the resource.
         name: String,
-        /// Users and groups; without any it takes no mail.
+        /// Users and groups. A resource without managers accepts no mail.
         managers: Vec<String>,
     },
-    /// Say who books it besides those who look after it, in place of those until now.
+    /// Replace the list of users who may book a resource in addition to its managers.
     #[command(after_help = "Example:\n  posthouse resource bookers boardroom directors")]
     Bookers {
-        /// Its name.
+        /// Name of the resource.
         name: String,
-        /// Users and groups; without any, all colleagues.
+        /// Users and groups. If none are given, all colleagues may book the resource.
         bookers: Vec<String>,
     },
 }

@@ -1,4 +1,4 @@
-//! `posthouse check`: shows on a running node that mail, sign-on and address book work.
+//! `posthouse check`: tests mail delivery, login and the address book on a running node.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -20,9 +20,9 @@ use tokio_rustls::client::TlsStream;
 
 use super::Session;
 
-/// Longest wait for an answer.
+/// The timeout of each step.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Longest answer that is looked at, in lines.
+/// The maximum number of lines read for one response.
 const MAX_LINES: usize = 1000;
 
 struct Check {
@@ -154,10 +154,10 @@ async fn step(what: &str, work: impl Future<Output = Result<()>>) -> Result<()> 
     outcome.with_context(|| format!("self-check: {what}"))
 }
 
-/// A dialogue in lines.
+/// A connection that uses a line-based protocol.
 struct Lines<S = TlsStream<TcpStream>>(BufReader<S>);
 
-/// The lines of an answer; the last one decides.
+/// The lines of a response. The last line carries the status.
 struct Answer(Vec<String>);
 
 impl Answer {

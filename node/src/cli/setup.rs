@@ -1,4 +1,4 @@
-//! `posthouse setup`: the terminal and the answers file, for a node that is not running.
+//! `posthouse setup`: sets up a stopped node interactively or from an answers file.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ use crate::{
     start::{LazyOpen, SetupOpener},
 };
 
-/// How to set up.
+/// Set-up options.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -25,18 +25,18 @@ Examples:
   posthouse setup --data /var/lib/posthouse --answers answers.toml
   posthouse setup --example                  print an answers file to start from")]
 pub(crate) struct SetupArguments {
-    /// Take the answers from this file (TOML) instead of asking.
+    /// Read the answers from this file (TOML) instead of prompting for them.
     #[arg(long)]
     answers: Option<PathBuf>,
     /// Ports that the node will use; see `posthouse run --help`.
     #[arg(long, value_enum, default_value_t)]
     listen: Profile,
-    /// Print an example of an answers file.
+    /// Print an example answers file.
     #[arg(long)]
     example: bool,
 }
 
-/// The example that `--example` prints; also what `make run` uses.
+/// The answers file that `--example` prints and that `make run` uses.
 pub(crate) const EXAMPLE: &str = include_str!("../../example-answers.toml");
 
 pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> {
@@ -50,7 +50,8 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     }
     config.profile = arguments.listen;
     let mut checker = checker(data, &config);
-    // what only root may do and read comes before
+    // The steps that may need root privileges come before the switch to the owner of the data
+    // directory.
     let ports = checker.take_ports();
     let prepared = arguments.answers.as_deref().map(read).transpose()?;
     act_as_owner(data)?;
@@ -87,7 +88,7 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     Ok(())
 }
 
-/// Says where the pages of a node are that waits for its set-up.
+/// Prints the URLs of the set-up wizard of a node that is not set up yet.
 pub(super) fn tell_where(notice: &SetupNotice, json: bool) -> Result<()> {
     let urls: Vec<_> = addresses().into_iter().map(|address| url(address, notice.port)).collect();
     if json {
@@ -100,10 +101,11 @@ pub(super) fn tell_where(notice: &SetupNotice, json: bool) -> Result<()> {
     Ok(())
 }
 
-/// Where the service of a Debian package keeps its data, and its unit.
+/// The data directory and the systemd unit of the Debian package.
 const SERVICE: (&str, &str) = ("/var/lib/posthouse", "/lib/systemd/system/posthouse.service");
 
-/// On an appliance the console starts the node, and there is no command line.
+/// Prints how to start the node. Prints nothing on an appliance, where the console starts the node
+/// and there is no shell.
 pub(super) fn tell_how_to_start(layout: &Layout) {
     let is_service = layout.data == Path::new(SERVICE.0) && Path::new(SERVICE.1).exists();
     match (posthouse_appliance::is_one(), is_service) {
@@ -113,7 +115,7 @@ pub(super) fn tell_how_to_start(layout: &Layout) {
     }
 }
 
-/// Prints generated passwords and warnings, once.
+/// Prints the generated passwords, which are shown only once, and any warnings.
 pub(crate) fn show(outcome: &Outcome) {
     for generated in &outcome.generated {
         say!("Password of {} (shown only now): {}", generated.address, generated.password.expose());
@@ -126,7 +128,6 @@ pub(crate) fn show(outcome: &Outcome) {
     }
 }
 
-/// Reads an answers file.
 pub(crate) fn read(path: &Path) -> Result<Answers> {
     let text = std::fs::read_to_string(path)
         .with_context(|| format!("the answers file {} cannot be read", path.display()))?;

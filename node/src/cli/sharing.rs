@@ -1,4 +1,5 @@
-//! `posthouse folder`, `deputy`, `shared-mailbox` and `public-folder`: what people open to each other.
+//! `posthouse folder`, `deputy`, `shared-mailbox` and `public-folder`: folder sharing, delegates,
+//! shared mailboxes and public folders.
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
@@ -16,23 +17,23 @@ const FOLDERS: &[Column] = &[
 const PEOPLE: &[Column] = &[("NAME", "name"), ("ADDRESS", "mail")];
 const MAILBOXES: &[Column] =
     &[("MAILBOX", "mail"), ("DISPLAY NAME", "display_name"), ("MEMBERS", "member_names")];
-/// Stands for all folders of a mailbox.
+/// The wildcard for all folders of a mailbox.
 const ALL: &str = "*";
 
-/// What somebody may do.
+/// An access level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Access {
-    /// See when the events of a calendar take place.
+    /// See the free/busy times of a calendar.
     Busy,
-    /// See it; private events only as busy.
+    /// Read the contents. Private events appear only as busy times.
     Read,
-    /// Change what is in it as well.
+    /// Also change the contents.
     Write,
-    /// Share and rename it as well.
+    /// Also share and rename the folder.
     Own,
 }
 
-/// What a folder is for.
+/// The type of a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Kind {
     Mail,
@@ -42,23 +43,23 @@ pub(super) enum Kind {
     Contacts,
 }
 
-/// A folder of any kind.
+/// Selects a folder of any type.
 #[derive(Debug, Args)]
 pub(super) struct Which {
-    /// Whose: a name or an address; `public-folders` for the public ones.
+    /// Name or address of the owner, or `public-folders` for public folders.
     user: String,
-    /// Its name or id, as `posthouse folder list` shows them; `*` for all of them.
+    /// Name or id of the folder, as shown by `posthouse folder list`, or `*` for all folders.
     folder: String,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum FolderCommand {
-    /// Show a user's folders of all kinds, and who sees them.
+    /// List a user's folders of all types and who they are shared with.
     List {
-        /// Whose: a name or an address.
+        /// Name or address of the user.
         user: String,
     },
-    /// Share one, or change what somebody may do.
+    /// Share a folder, or change an access level.
     #[command(after_help = "\
 Examples:
   posthouse folder share anna Calendar sales@example.com --access write
@@ -67,29 +68,30 @@ Examples:
     Share {
         #[command(flatten)]
         which: Which,
-        /// A user or a group by address or name; `@domain` for all of a domain; `anyone`.
+        /// Address or name of a user or group, `@domain` for all users of a domain, or `anyone`.
         who: String,
-        /// What they may do.
+        /// The access level.
         #[arg(long, value_enum, default_value = "read")]
         access: Access,
     },
-    /// Somebody no longer sees one.
+    /// Stop sharing a folder with a user or group.
     Unshare {
         #[command(flatten)]
         which: Which,
-        /// Who, as `posthouse folder list` shows it.
+        /// The user or group, as shown by `posthouse folder list`.
         who: String,
     },
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum DeputyCommand {
-    /// Show who acts in the name of a user, or the members of a shared mailbox.
+    /// List the delegates of a user, or the members of a shared mailbox.
     List {
         /// The user or the shared mailbox.
         user: String,
     },
-    /// Let a user, or the members of a group, send mail, invite and answer in that name.
+    /// Allow a user, or the members of a group, to send mail, invitations and replies on behalf of
+    /// the mailbox.
     #[command(
         after_help = "Examples:\n  posthouse deputy add anna ben\n  posthouse deputy add info reception"
     )]
@@ -99,7 +101,7 @@ pub(super) enum DeputyCommand {
         /// The user or group, by address or name.
         who: String,
     },
-    /// Take that right.
+    /// Remove a delegate.
     Remove {
         /// The user or the shared mailbox.
         user: String,
@@ -112,16 +114,17 @@ pub(super) enum DeputyCommand {
 pub(super) enum SharedMailboxCommand {
     /// List shared mailboxes with their members.
     List(ListArguments),
-    /// Add one. `posthouse deputy` changes its members, `posthouse user` everything else.
+    /// Add a shared mailbox. Use `posthouse deputy` to change its members and `posthouse user` for
+    /// all other changes.
     #[command(
         after_help = "Example:\n  posthouse shared-mailbox add info anna reception --display-name 'Example Ltd'"
     )]
     Add {
-        /// Its name or address.
+        /// Name or address of the mailbox.
         name: String,
-        /// Users and groups who open it and send as it.
+        /// Users and groups who may open the mailbox and send as it.
         members: Vec<String>,
-        /// Name as it is shown.
+        /// Display name.
         #[arg(long, default_value = "")]
         display_name: String,
     },
@@ -129,7 +132,7 @@ pub(super) enum SharedMailboxCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct PublicArguments {
-    /// Of this domain; left out: the primary one.
+    /// The domain. Defaults to the primary domain.
     #[arg(long, global = true)]
     domain: Option<String>,
     #[command(subcommand)]
@@ -138,23 +141,24 @@ pub(super) struct PublicArguments {
 
 #[derive(Debug, Subcommand)]
 enum PublicCommand {
-    /// Show them, and who sees them.
+    /// List the public folders and who they are shared with.
     List,
-    /// Add one, which the whole domain reads. `posthouse folder share public-folders …` gives other rights.
+    /// Add a public folder that the whole domain can read. Use
+    /// `posthouse folder share public-folders …` to grant other rights.
     #[command(after_help = "\
 Examples:
   posthouse public-folder add News
   posthouse public-folder add Holidays --kind calendar")]
     Add {
-        /// Its name; levels of folders of mail are separated by `/`.
+        /// Name of the folder. The levels of a mail folder are separated by `/`.
         name: String,
-        /// What it is for.
+        /// Type of the folder.
         #[arg(long, value_enum, default_value = "mail")]
         kind: Kind,
     },
-    /// Remove one with all that is in it.
+    /// Remove a public folder and its contents.
     Remove {
-        /// Its name or id.
+        /// Name or id of the folder.
         name: String,
     },
 }
@@ -171,14 +175,14 @@ fn word(value: impl ValueEnum) -> Option<String> {
     value.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
-/// Who sees something, for a table.
+/// Formats the shares of a folder for a table cell.
 pub(super) fn shared_with(shares: &Value) -> String {
     let one =
         |share: &Value| format!("{} ({})", text(&share["who"]["mail"]), text(&share["access"]));
     items(shares).map(one).collect::<Vec<_>>().join(", ")
 }
 
-/// The id of the one among them who is called so.
+/// Returns the id of the only principal whose address, local part, name or id matches `wanted`.
 fn called<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<String> {
     let is_called = |who: &&Value| {
         let mail = text(&who["mail"]);
@@ -193,7 +197,8 @@ fn called<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<S
     }
 }
 
-/// Folders of all kinds of the user with this path; the first stands for all of them.
+/// Returns the folders of all types of the user at the API path `home`. The first row is the
+/// wildcard for all folders.
 async fn folders(session: &Session, home: &str) -> Result<Vec<Value>> {
     let mail = session.get(&format!("{home}/folders")).await?;
     let others = session.get(&format!("{home}/calendars")).await?;
@@ -273,7 +278,7 @@ pub(super) async fn deputy(session: &Session, command: DeputyCommand) -> Result<
     }
 }
 
-/// The id of a domain, or of the primary one.
+/// Returns the id of the named domain or, without a name, of the primary domain.
 async fn domain(session: &Session, name: Option<&str>) -> Result<String> {
     if let Some(name) = name {
         return session.id("domains", name).await;

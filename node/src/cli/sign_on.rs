@@ -1,4 +1,5 @@
-//! `posthouse auth proxy …` and `posthouse auth certificate …`.
+//! `posthouse auth proxy` and `posthouse auth certificate`: proxy authorization and client
+//! certificates.
 
 use std::path::{Path, PathBuf};
 
@@ -29,9 +30,10 @@ const AUTHORITIES: &[Column] =
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ProxyCommand {
-    /// List who may act as others.
+    /// List the accounts that may act as other users.
     List,
-    /// Let a service account sign on as others (SASL authorization identity). Each use is in the audit log.
+    /// Allow a service account to sign in as other users (SASL authorization identity). Each use is
+    /// recorded in the audit log.
     #[command(after_help = "\
 Examples:
   posthouse auth proxy grant migration --from 192.0.2.7
@@ -39,29 +41,29 @@ Examples:
   posthouse auth proxy grant scanner --service smtp --as sales --as anna
   posthouse auth proxy grant archive --domain example.test")]
     Grant {
-        /// The user, or with --group the group whose members may.
+        /// The user or, with --group, the group whose members get the permission.
         name: String,
-        /// It is a group.
+        /// The name refers to a group.
         #[arg(long)]
         group: bool,
-        /// Networks and addresses with commas between; from everywhere if left out.
+        /// Comma-separated networks and IP addresses from which this is allowed. Defaults to all.
         #[arg(long, default_value = "")]
         from: String,
-        /// Only for this service: imap, pop3, smtp, ldap, dav. May be given several times.
+        /// Restrict the permission to this service: imap, pop3, smtp, ldap or dav. Can be repeated.
         #[arg(long = "service")]
         services: Vec<String>,
-        /// Only as this user, or as the members of this group. May be given several times.
+        /// Allow acting only as this user or as members of this group. Can be repeated.
         #[arg(long = "as")]
         accounts: Vec<String>,
-        /// Only as users of this domain. May be given several times.
+        /// Allow acting only as users of this domain. Can be repeated.
         #[arg(long = "domain")]
         domains: Vec<String>,
     },
-    /// Take the right back.
+    /// Revoke the permission to act as other users.
     Revoke {
-        /// The user, or with --group the group.
+        /// The user or, with --group, the group.
         name: String,
-        /// It is a group.
+        /// The name refers to a group.
         #[arg(long)]
         group: bool,
     },
@@ -69,38 +71,38 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CertificateCommand {
-    /// List the certificates of a user.
+    /// List a user's client certificates.
     List {
         /// The user.
         name: String,
     },
-    /// Register a certificate: whoever has its key signs on as the user.
+    /// Register a client certificate. Anyone who has its private key can sign in as the user.
     Add {
         /// The user.
         name: String,
-        /// The certificate in PEM.
+        /// The certificate, in PEM format.
         file: PathBuf,
-        /// What to call it.
+        /// A label for the certificate.
         #[arg(long, default_value = "")]
         label: String,
     },
-    /// Take a certificate back; what it signed on ends.
+    /// Remove a client certificate and end the sessions that were authenticated with it.
     Remove {
         /// The user.
         name: String,
-        /// Its id, as the list shows it.
+        /// The id shown by `list`.
         id: String,
     },
-    /// List authorities whose certificates are believed when they name a user.
+    /// List the CAs that are trusted to issue client certificates for users.
     Authorities,
-    /// Believe the certificates of an authority: whoever controls it can sign on as anybody.
+    /// Trust a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
     Trust {
-        /// Its certificate in PEM.
+        /// The CA certificate, in PEM format.
         file: PathBuf,
     },
-    /// Believe an authority no longer.
+    /// Stop trusting a CA.
     Distrust {
-        /// Its SHA-256, or the beginning of it.
+        /// SHA-256 fingerprint of the CA certificate, or a prefix of it.
         fingerprint: String,
     },
 }
@@ -176,7 +178,7 @@ fn read(file: &Path) -> Result<String> {
     std::fs::read_to_string(file).with_context(|| format!("{} cannot be read", file.display()))
 }
 
-/// Moments in words, unless JSON is wanted.
+/// Formats the timestamps in a list, unless JSON output is requested.
 fn dates(session: &Session, list: &mut Value) {
     if session.json {
         return;
@@ -190,7 +192,8 @@ fn dates(session: &Session, list: &mut Value) {
     }
 }
 
-/// The one fingerprint that begins so; lists cut it where it is too wide.
+/// Returns the only fingerprint that starts with `text`. A prefix is accepted because tables
+/// truncate fingerprints.
 fn beginning_with(authorities: &Value, text: &str) -> Result<String> {
     let text = text.trim_end_matches('…').to_uppercase();
     let all = authorities.as_array().into_iter().flatten();

@@ -1,4 +1,4 @@
-//! Commands for stores and moves of mailboxes.
+//! `posthouse store`: commands for stores and mailbox moves.
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -21,9 +21,9 @@ const MOVES: &[Column] = &[
 
 #[derive(Debug, Subcommand)]
 pub(super) enum StoreCommand {
-    /// List stores: where they are, who leads, how far their replicas are.
+    /// List the stores with their location, leader and replication state.
     List,
-    /// Move a mailbox to another store while it is used.
+    /// Move a mailbox to another store while it remains online.
     #[command(after_help = "\
 Examples:
   posthouse store move anna 2 --dry-run
@@ -37,47 +37,49 @@ Examples:
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// List moves of mailboxes: running, waiting, and the last ended ones.
+    /// List running, queued and recently finished mailbox moves.
     Moves,
-    /// Stop a move. The mailbox stays where it was.
+    /// Cancel a move. The mailbox remains in its original store.
     Cancel {
-        /// Its id, from `posthouse store moves`.
+        /// The id shown by `posthouse store moves`.
         id: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Move everything away from a node: mailboxes, replicas, leadership. It stays a member.
+    /// Move all mailboxes, replicas and leadership off a node. The node remains a member of the
+    /// cluster.
     #[command(after_help = "Example:\n  posthouse store drain n3 --dry-run")]
     Drain {
-        /// Number or host name.
+        /// Node number or host name.
         node: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Take a node into use again that was emptied, or stop emptying it. Also ends a `posthouse cluster leave`.
+    /// Return a drained or draining node to service. This also cancels `posthouse cluster leave`.
     #[command(after_help = "Example:\n  posthouse store undrain n3")]
     Undrain {
-        /// Number or host name.
+        /// Node number or host name.
         node: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Set how many replicas a store should have.
+    /// Set the number of replicas of a store.
     #[command(after_help = "Example:\n  posthouse store set-replicas 2 3")]
     SetReplicas {
         /// Number of the store.
         store: u64,
-        /// How many, 1 to 5.
+        /// Number of replicas, from 1 to 5.
         replicas: u32,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Let another node lead a store. After a while its home leads again, if that is healthy.
+    /// Transfer the leadership of a store to another node. Leadership later returns to the store's
+    /// home node if that node is healthy.
     #[command(after_help = "Example:\n  posthouse store transfer 2 n1")]
     Transfer {
         /// Number of the store.
         store: u64,
-        /// Number or host name.
+        /// Node number or host name.
         node: String,
         #[command(flatten)]
         confirm: Confirm,
@@ -90,7 +92,7 @@ pub(super) async fn store(session: &Session, command: StoreCommand) -> Result<()
         StoreCommand::Move { user, store, confirm } => {
             let account = match session.id("users", &user).await {
                 Ok(id) => id,
-                // rooms have a calendar
+                // Resources also have a mailbox, which holds their calendar.
                 Err(unknown) => session.id("resources", &user).await.map_err(|_| unknown)?,
             };
             let account = account.parse()?;
@@ -142,7 +144,7 @@ async fn moves(session: &Session) -> Result<()> {
     session.print_list(&list, MOVES)
 }
 
-/// Numbers of a move in words.
+/// Formats the progress and the creation time of a move for display.
 fn show(row: &mut Value) {
     let number = |key: &str| row[key].as_u64().unwrap_or(0);
     let messages = format!("{} of {}", number("messages_done"), number("messages"));

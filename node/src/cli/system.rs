@@ -1,4 +1,5 @@
-//! Commands for sources, sign-on, queue, settings, audit log and status.
+//! Commands for directory sources, authentication, the queue, settings, the audit log and the node
+//! status.
 
 use std::path::PathBuf;
 
@@ -44,7 +45,7 @@ const AUDIT: &[Column] = &[("WHEN", "at"), ("WHO", "who"), ("WHAT", "text")];
 pub(super) enum SourceCommand {
     /// List sources.
     List,
-    /// Add a source from a TOML file with the fields of the API.
+    /// Add a source from a TOML file that uses the field names of the API.
     #[command(after_help = "\
 Example of a file:
   name = 'Company AD'
@@ -53,81 +54,84 @@ Example of a file:
   bind_password = '…'
   ca = '''-----BEGIN CERTIFICATE-----…'''")]
     Add {
-        /// The file.
+        /// The TOML file.
         file: PathBuf,
-        /// Only show what would be mapped.
+        /// Show what would be mapped without adding the source.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Change fields of a source, or the password that it is read with. Where a change would send that password to another place, it is asked
-    /// for again.
+    /// Change the fields or the bind password of a source. If a change would send the password to a
+    /// different server, the password must be entered again.
     #[command(after_help = "\
 Examples:
   posthouse source set office enabled=false removal_threshold_percent=5
   posthouse source set office 'controllers=[\"dc2.ad.example.test\"]' --password-file /root/password
   posthouse source set office --password-file /root/new-password")]
     Set(SourceSet),
-    /// Read a source now.
+    /// Synchronise a source now.
     Sync {
-        /// Its name.
+        /// Name of the source.
         name: String,
     },
-    /// Agree that more accounts than the threshold have left the directory, and disable them here.
+    /// Confirm that more accounts than the removal threshold allows have left the directory, and
+    /// disable them.
     ConfirmRemovals {
-        /// Its name.
+        /// Name of the source.
         name: String,
     },
-    /// Show what would be mapped, or what becomes of one entry of the directory. Writes nothing.
+    /// Preview how the directory, or one of its entries, would be mapped. Nothing is changed.
     #[command(after_help = "\
 Examples:
   posthouse source preview office --entry anna
   posthouse source preview office --entry anna --mapping new.json")]
     Preview {
-        /// Its name.
+        /// Name of the source.
         name: String,
         /// Login name, address, name or distinguished name of an entry.
         #[arg(long)]
         entry: String,
-        /// A mapping to try (JSON); the stored one if left out.
+        /// A mapping to test (JSON). Defaults to the stored mapping.
         #[arg(long)]
         mapping: Option<PathBuf>,
     },
-    /// Show how a source is mapped, or change it with a JSON file (`-` for stdin).
+    /// Show the mapping of a source, or replace it from a JSON file (`-` for standard input).
     #[command(after_help = "\
 Example of a file:
   { \"attributes\": { \"title\": [\"employeeType\", \"title\"] },
     \"filters\": { \"contacts\": \"\" }, \"bases\": [\"ou=Staff,dc=example,dc=test\"] }")]
     Mapping {
-        /// Its name.
+        /// Name of the source.
         name: String,
-        /// The file.
+        /// The JSON file with the new mapping.
         #[arg(long)]
         set: Option<PathBuf>,
     },
-    /// Map only chosen accounts, and choose these; whoever is in a chosen group comes with it.
+    /// Map only selected accounts, and add these to the selection. Members of a selected group are
+    /// included.
     Choose {
         /// Name of the source.
         name: String,
         /// Users and groups of the directory: login name, address, name or distinguished name.
         #[arg(required = true)]
         entries: Vec<String>,
-        /// Choose them no longer.
+        /// Remove the entries from the selection.
         #[arg(long)]
         remove: bool,
     },
-    /// Remove a source. Its accounts are disabled and stay, with their mail.
+    /// Remove a source. Its accounts are disabled but keep their mail.
     Remove {
-        /// Its name.
+        /// Name of the source.
         name: String,
     },
 }
 
-/// What to change of a source.
+/// The changes to a source.
 #[derive(Debug, Args)]
 pub(super) struct SourceSet {
-    /// Its name.
+    /// Name of the source.
     name: String,
-    /// Fields as `name=value`, as `source list --json` has them; a value that is JSON is taken as such.
+    /// Fields as `name=value`, named as in `source list --json`. A value that is valid JSON is
+    /// parsed as JSON.
     #[arg(required_unless_present = "password_file")]
     fields: Vec<String>,
     #[command(flatten)]
@@ -136,28 +140,28 @@ pub(super) struct SourceSet {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum AuthCommand {
-    /// Why sign-ons failed, and what to do.
+    /// Explain why sign-ins failed and how to fix the cause.
     Explain {
-        /// A user, or `last` for the newest failures of anybody.
+        /// A user, or `last` for the most recent failures of all users.
         #[arg(default_value = "last")]
         name: String,
-        /// At most so many.
+        /// Maximum number of failures.
         #[arg(long, default_value_t = 5)]
         limit: usize,
     },
-    /// Look at everything that sign-on rests on, before users complain.
+    /// Check everything that sign-in depends on, to find problems before users do.
     Doctor,
-    /// Service accounts that may act as others.
+    /// Manage service accounts that may act as other users.
     #[command(subcommand)]
     Proxy(super::sign_on::ProxyCommand),
-    /// Certificates that users sign on with.
+    /// Manage the client certificates that users sign in with.
     #[command(subcommand)]
     Certificate(super::sign_on::CertificateCommand),
-    /// Which Kerberos keys this domain has.
+    /// List the Kerberos keys of this cluster.
     Keytab,
-    /// Take a keytab into use on all nodes.
+    /// Install a keytab on all nodes.
     PutKeytab {
-        /// The file.
+        /// The keytab file.
         file: PathBuf,
     },
     #[command(flatten)]
@@ -166,16 +170,16 @@ pub(super) enum AuthCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum QueueCommand {
-    /// List what waits.
+    /// List queued messages.
     List,
-    /// Try again now.
+    /// Retry delivery now.
     Retry {
-        /// Which; all if left out.
+        /// Queue id of the message. Defaults to all messages.
         id: Option<u64>,
     },
-    /// Take a message out without delivering it.
+    /// Delete a message from the queue without delivering it.
     Remove {
-        /// Which.
+        /// Queue id of the message.
         id: u64,
     },
 }
@@ -186,28 +190,29 @@ pub(super) enum SettingCommand {
     List,
     /// Change a setting.
     Set {
-        /// Its name.
+        /// Name of the setting.
         name: String,
-        /// Its value.
+        /// The new value.
         value: String,
     },
-    /// Go back to the default.
+    /// Reset a setting to its default.
     Reset {
-        /// Its name.
+        /// Name of the setting.
         name: String,
     },
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum DemoCommand {
-    /// Make users with mail, events and contacts. They share one generated password, printed once.
+    /// Create users with mail, events and contacts. They share one generated password, which is
+    /// printed once.
     Users {
-        /// How many.
+        /// Number of users.
         count: u32,
-        /// Events in the calendar of each; 5 if left out.
+        /// Number of events per user. Defaults to 5.
         #[arg(long)]
         events: Option<u32>,
-        /// Contacts in the address book of each; 5 if left out.
+        /// Number of contacts per user. Defaults to 5.
         #[arg(long)]
         contacts: Option<u32>,
     },
@@ -309,7 +314,8 @@ pub(super) async fn source(session: &Session, command: SourceCommand) -> Result<
     }
 }
 
-/// The password never stands among the arguments: every user of the machine sees those.
+/// Changes a source. The password is never accepted as an argument, because arguments are visible
+/// to all users of the machine.
 async fn set_source(session: &Session, change: &SourceSet) -> Result<()> {
     let SourceSet { name, fields, password } = change;
     if fields.iter().any(|field| field.starts_with("bind_password=")) {
@@ -344,7 +350,7 @@ fn asks_for(error: &anyhow::Error, field: &str) -> bool {
     error.downcast_ref::<Refused>().is_some_and(|refused| refused.field == field)
 }
 
-/// The fields of a TOML file.
+/// Reads a TOML file as a JSON value.
 pub(super) fn toml_file(file: &std::path::Path) -> Result<Value> {
     let text = std::fs::read_to_string(file)
         .with_context(|| format!("{} cannot be read", file.display()))?;
@@ -353,7 +359,7 @@ pub(super) fn toml_file(file: &std::path::Path) -> Result<Value> {
     Ok(serde_json::to_value(value)?)
 }
 
-/// The JSON of a file, or of stdin.
+/// Reads JSON from a file, or from standard input if the path is `-`.
 pub(super) fn json_file(file: &std::path::Path) -> Result<Value> {
     let text = match file.as_os_str() == "-" {
         true => std::io::read_to_string(std::io::stdin())?,
@@ -496,7 +502,7 @@ pub(super) async fn queue(session: &Session, command: QueueCommand) -> Result<()
     }
 }
 
-/// One line for an entry with several recipients.
+/// Flattens a queue entry with several recipients into one table row.
 fn flatten(entry: &mut Value) {
     let recipients = entry["recipients"].as_array().cloned().unwrap_or_default();
     let to: Vec<_> =
@@ -510,12 +516,12 @@ fn flatten(entry: &mut Value) {
     entry["due_at"] = due;
 }
 
-/// Milliseconds since the Unix epoch as UTC time.
+/// Formats a JSON number of milliseconds since the Unix epoch as a UTC time.
 pub(super) fn when(value: &Value) -> String {
     utc(value.as_u64().unwrap_or(0))
 }
 
-/// Milliseconds since the Unix epoch as UTC time.
+/// Formats milliseconds since the Unix epoch as a UTC time (RFC 3339).
 pub(crate) fn utc(milliseconds: u64) -> String {
     time::OffsetDateTime::from_unix_timestamp((milliseconds / 1000) as i64)
         .ok()

@@ -1,4 +1,4 @@
-//! Commands for updates: those of this machine, and of all appliances of the cluster.
+//! `posthouse update`: updates this appliance or all appliances of the cluster.
 
 use std::{fs::File, io::Read, time::Duration};
 
@@ -10,24 +10,25 @@ use serde_json::{Value, json};
 
 use super::Session;
 
-/// How often it is looked whether an update has come from a web server.
+/// The interval at which the node is polled while it downloads an update.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// `posthouse update`.
+/// Update commands.
 #[derive(Debug, Subcommand)]
 pub(super) enum UpdateCommand {
     #[command(flatten)]
     Machine(posthouse_appliance::UpdateCommand),
-    /// Updates of all appliances of the cluster, one node after the other.
+    /// Perform a rolling update of all appliances in the cluster.
     #[command(subcommand)]
     Cluster(ClusterUpdate),
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterUpdate {
-    /// Which releases the nodes run, and how far the update is.
+    /// Show the release of each node and the progress of the update.
     Status,
-    /// Give an update to this node and start the nodes with it, one after the other, until the first failure.
+    /// Upload an update to this node and restart the nodes with it, one at a time. The rollout
+    /// stops at the first failure.
     #[command(after_help = "\
 Examples:
   posthouse update cluster start posthouse-1.1.0.update
@@ -37,11 +38,11 @@ Examples:
     Start {
         /// File or URL.
         source: String,
-        /// Only this node: number or host name. May be given several times.
+        /// Update only this node, given by number or host name. Can be repeated.
         #[arg(long = "node")]
         nodes: Vec<String>,
     },
-    /// Leave the nodes that are still to come as they are.
+    /// Stop the rollout and leave the remaining nodes unchanged.
     Stop,
 }
 
@@ -72,7 +73,7 @@ pub(super) async fn updates(session: &Session, command: ClusterUpdate) -> Result
     }
 }
 
-/// Gives a file to the node, in parts of the largest size that it takes.
+/// Uploads a file to the node in chunks of the maximum request size.
 async fn upload(session: &Session, path: &str) -> Result<()> {
     let mut file = File::open(path).with_context(|| format!("{path} cannot be read"))?;
     let size = file.metadata()?.len();
@@ -91,7 +92,7 @@ async fn upload(session: &Session, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// Lets the node fetch it, and waits until it is there.
+/// Makes the node download the update, and waits for the download to complete.
 async fn fetch(session: &Session, url: &str) -> Result<()> {
     session.post("updates/fetch", &json!({ "url": url })).await?;
     loop {

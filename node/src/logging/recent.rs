@@ -1,4 +1,5 @@
-//! The newest log lines in memory, for the pages and for a syslog server.
+//! Buffers the most recent log lines in memory for the web UI, and forwards them to a syslog
+//! server.
 
 use std::{
     collections::VecDeque,
@@ -17,24 +18,22 @@ use tracing::{
 };
 use tracing_subscriber::{Layer, layer::Context};
 
-/// Lines that are kept.
 const KEPT: usize = 10_000;
-/// Longest line in characters.
 const MAX_LINE: usize = 2_000;
-/// Lines that a slow syslog server may be behind.
+/// The number of lines by which a slow syslog server may fall behind.
 const BEHIND: usize = 1_000;
-/// How often it is looked whether another server is set.
+/// The interval at which the syslog server setting is checked for changes.
 const LOOKED: Duration = Duration::from_secs(30);
-/// Facility "mail system" (RFC 5424 §6.2.1).
+/// The facility "mail system" (RFC 5424 §6.2.1), shifted to its position in the priority value.
 const FACILITY: u8 = 2 * 8;
 
-/// What is remembered.
+/// A ring buffer of recent log lines.
 pub(crate) struct Recent {
     lines: Mutex<VecDeque<Arc<LogLine>>>,
     new: broadcast::Sender<Arc<LogLine>>,
 }
 
-/// The one of this program: the subscriber is one as well.
+/// The log buffer of this process. It is global because the tracing subscriber is global.
 pub(crate) static RECENT: LazyLock<Recent> =
     LazyLock::new(|| Recent { lines: Mutex::default(), new: broadcast::channel(BEHIND).0 });
 
@@ -53,7 +52,7 @@ impl Visit for Text {
     }
 }
 
-/// Takes all events that the filter lets through.
+/// A tracing layer that adds every event that passes the filter to the log buffer.
 pub(super) struct Remember;
 
 impl<S: Subscriber> Layer<S> for Remember {
@@ -87,7 +86,8 @@ impl Recent {
         let _ = self.new.send(line);
     }
 
-    /// The newest lines of a category (empty: all) in which a text stands, newest first.
+    /// Returns the most recent lines that contain a text, newest first. An empty category matches
+    /// all categories.
     pub(crate) fn find(&self, category: &str, contains: &str, limit: usize) -> Vec<LogLine> {
         let wanted = contains.to_lowercase();
         let fits = |line: &&Arc<LogLine>| {
@@ -99,7 +99,7 @@ impl Recent {
     }
 }
 
-/// A line as syslog servers read it (RFC 5424).
+/// Formats a log line as a syslog message (RFC 5424).
 fn syslog(line: &LogLine, host: &str) -> String {
     let severity = match line.level.as_str() {
         "error" => 3,
@@ -143,7 +143,7 @@ impl Way {
     async fn send(&mut self, line: &str) -> std::io::Result<()> {
         match self {
             Self::Udp(socket) => socket.send(line.as_bytes()).await.map(drop),
-            // RFC 6587 §3.4.1
+            // TCP uses octet-counting framing (RFC 6587 §3.4.1).
             Self::Tcp(stream) => {
                 stream.write_all(format!("{} {line}", line.len()).as_bytes()).await
             }
@@ -151,7 +151,8 @@ impl Way {
     }
 }
 
-/// Sends lines to the server that the setting names, until `stop`. What is missed while it is away is missing there.
+/// Forwards log lines to the configured syslog server until `stop` is cancelled. Lines logged while
+/// the server is unreachable are not sent later.
 pub(crate) async fn send(
     host: String,
     server: impl Fn() -> String + Send,

@@ -1,5 +1,6 @@
-//! Certificates of an authority that gives them by itself (ACME, RFC 8555): one node orders, all of them answer the authority's
-//! questions, and all take the certificate into use as they do with one that an administrator gives.
+//! Obtains certificates through ACME (RFC 8555). One node places the order, and every node responds
+//! to the CA's challenges. All nodes then install the certificate in the same way as one that an
+//! administrator uploads.
 
 mod http;
 mod order;
@@ -19,18 +20,19 @@ use tokio_util::sync::CancellationToken;
 
 use order::{Publish, Refused, Wish};
 
-/// How often it is looked at whether a certificate is needed.
+/// The interval at which the need for a certificate is checked.
 const LOOK: Duration = Duration::from_secs(5);
-/// How long nodes may take to learn what to answer.
+/// The time allowed for the challenge responses to reach all nodes.
 const SPREAD: Duration = Duration::from_secs(5);
-/// Pauses after failures, the last one from then on. Authorities count failures by the hour and by the week.
+/// The delays after consecutive failures. The last delay repeats. CAs limit failures per hour and
+/// per week.
 const PAUSES: [Duration; 4] = [minutes(15), minutes(60), minutes(6 * 60), minutes(24 * 60)];
 
 const fn minutes(count: u64) -> Duration {
     Duration::from_secs(count * 60)
 }
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, stop: CancellationToken) {
     let orders = Orders { parts, spread: SPREAD };
     loop {
@@ -51,7 +53,8 @@ struct Orders {
 }
 
 impl Orders {
-    /// Orders a certificate if this node leads, one is wanted, and it is time.
+    /// Orders a certificate if this node is the leader, a certificate is needed and an attempt is
+    /// due.
     async fn look(&self) {
         let directory = &self.parts.directory;
         if !directory.flag(key::ACME) || !directory.group().leads() {
@@ -71,7 +74,7 @@ impl Orders {
         if state.wish != wish.text() {
             (state.wish, state.failures) = (wish.text(), 0);
         }
-        // whoever leads next does not begin at once if this node dies on the way
+        // If this node crashes during the order, the next leader must not retry immediately.
         state.next = now.after(PAUSES[0]).0;
         if self.keep(&state).await.is_err() {
             return;
@@ -102,8 +105,9 @@ impl Orders {
         }
     }
 
-    /// Orders a certificate. Where that fails and the present one ends soon, one for the names of the present one is ordered: a new
-    /// name that does not lead here yet must not cost the others theirs.
+    /// Orders a certificate. If that fails and the current certificate is due for renewal, orders
+    /// one for only the names that the current certificate covers. A new name that does not resolve
+    /// to the cluster yet must not prevent renewal of the others.
     async fn obtain(
         &self,
         wish: &Wish,
@@ -121,7 +125,7 @@ impl Orders {
         }
     }
 
-    /// One order, to the certificate that is wanted.
+    /// Places one order and validates the issued certificate.
     async fn order(&self, wish: &Wish, state: &mut Ordering) -> Result<KeyPair, Refused> {
         let pair = order::order(wish, state, self).await?;
         match flaw(&pair, wish, self.parts.env.clock.now()) {
@@ -130,7 +134,9 @@ impl Orders {
         }
     }
 
-    /// Takes it into use, unless somebody has decided otherwise meanwhile. `before`: what was there when it was ordered, sealed.
+    /// Installs the certificate, unless an administrator has disabled ACME or installed another
+    /// certificate in the meantime. `before` is the encrypted certificate that was installed when
+    /// the order was placed.
     async fn take(&self, pair: &KeyPair, before: Option<&Arc<Vec<u8>>>) -> Result<()> {
         let directory = &self.parts.directory;
         if !directory.flag(key::ACME) || directory.secret(CLIENT_CERTIFICATE).as_ref() != before {
@@ -168,26 +174,28 @@ impl Orders {
     }
 }
 
-/// What the certificate that all nodes have says of itself, if it was ordered from this authority.
+/// Parses the shared certificate if it was ordered from the configured CA.
 fn ordered(given: Option<&KeyPair>, wish: &Wish) -> Option<Presented> {
     let ordered = given.filter(|pair| pair.ordered.as_ref() == Some(&wish.directory));
     ordered.and_then(|pair| Presented::read(pair.certificate.as_bytes()).ok())
 }
 
-/// Whether it is in the last third of its time.
+/// Returns whether the certificate is in the last third of its validity period.
 fn is_old(shown: &Presented, now: Timestamp) -> bool {
     let (begin, end) = shown.valid;
     let left = end - (now.0 / 1000) as i64;
     left * 3 < end - begin
 }
 
-/// Whether the certificate that all nodes have is another one, lacks a name, or is in the last third of its time.
+/// Returns whether the shared certificate is missing, is not from the configured CA, lacks a name
+/// or is due for renewal.
 fn is_needed(given: Option<&KeyPair>, wish: &Wish, now: Timestamp) -> bool {
     let Some(shown) = ordered(given, wish) else { return true };
     is_old(&shown, now) || !wish.names.iter().all(|name| shown.is_for(name))
 }
 
-/// The same wish with those names only that the present certificate has, if that one ends soon and lacks some.
+/// Returns the configuration reduced to the names that the current certificate covers, if that
+/// certificate is due for renewal and lacks some names.
 fn proven(given: Option<&KeyPair>, wish: &Wish, now: Timestamp) -> Option<Wish> {
     let shown = ordered(given, wish).filter(|shown| is_old(shown, now))?;
     let names: Vec<_> = wish.names.iter().filter(|name| shown.is_for(name)).cloned().collect();
@@ -195,7 +203,7 @@ fn proven(given: Option<&KeyPair>, wish: &Wish, now: Timestamp) -> Option<Wish> 
     helps.then(|| Wish { names, ..wish.clone() })
 }
 
-/// Why a certificate that the authority has just given does not help, with what to look at.
+/// Returns why a newly issued certificate is unusable, with advice for the administrator.
 fn flaw(pair: &KeyPair, wish: &Wish, now: Timestamp) -> Option<String> {
     if let Err(error) = ServerTls::new(pair.certificate.as_bytes(), pair.key.as_bytes()) {
         return Some(format!("the authority has given a certificate that cannot be used: {error}"));
@@ -215,10 +223,10 @@ fn flaw(pair: &KeyPair, wish: &Wish, now: Timestamp) -> Option<String> {
     })
 }
 
-/// Whether it may be tried now. Who has changed what is wanted does not wait for what was wrong before.
+/// Returns whether an order may be attempted now. A configuration change cancels the retry delay.
 fn is_due(state: &Ordering, wish: &Wish, now: Timestamp) -> bool {
     let longest = PAUSES.last().copied().unwrap_or_default();
-    // a time that only a wrong clock can have made
+    // A retry time this far in the future can only result from a wrong clock.
     let possible = state.next <= now.after(longest * 7).0;
     let consents = !(state.asks_consent && state.directory == wish.directory);
     consents && (state.wish != wish.text() || now.0 >= state.next || !possible)

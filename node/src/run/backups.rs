@@ -1,4 +1,4 @@
-//! Making backups for administrators.
+//! Creates backups on behalf of administrators.
 
 use std::{fs, sync::Arc};
 
@@ -15,22 +15,21 @@ use posthouse_http::{BackupBytes, BackupControl, LastBackup, WantedBackup};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
-/// Pieces of 1 MiB that wait to be taken.
+/// The number of 1 MiB chunks that are buffered for the client.
 const WAITING: usize = 4;
-/// Where it is kept what the last one had, and for how long, in milliseconds.
+/// The ephemeral space in the directory that holds the summary of the last backup.
 const SPACE: &str = "backup";
 const KEPT: u64 = 10 * 365 * 24 * 3600 * 1000;
-/// Largest file of a certificate in bytes.
 const MAX_FILE: u64 = 1 << 20;
 
-/// See [`BackupControl`].
+/// The implementation of [`BackupControl`].
 #[derive(Clone)]
 pub(super) struct Backups {
     parts: Parts,
     layout: Layout,
     host: String,
     site: String,
-    /// One at a time: each reads everything.
+    /// Allows only one backup at a time, because each reads all data.
     one: Arc<Semaphore>,
 }
 
@@ -40,7 +39,7 @@ impl Backups {
         Self { parts, layout, host, site, one: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Does what plans have due, and the restores that are asked for, until `stop`.
+    /// Runs scheduled backup jobs and requested restores until `stop` is cancelled.
     pub(super) async fn run_plans(self, stop: CancellationToken) {
         let (parts, folder) = (self.parts.clone(), self.layout.data.join("backups"));
         let plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
@@ -60,7 +59,7 @@ impl Backups {
         let begun = Change::Audit(format!("began to take restore point {} as a file", point.id));
         self.parts.directory.change(actor, begun).await?;
         let lost = backup::make_of_point(&repository, point.id, passphrase, out.clone()).await?;
-        // whoever takes the file must not think that it has everything
+        // The download must fail, so that an incomplete file is not mistaken for a complete backup.
         if let Some(first) = lost.first() {
             let _ = repository.report_damage().await;
             anyhow::bail!(
@@ -105,7 +104,7 @@ impl Backups {
         passphrase: &str,
         out: backup::Pieces,
     ) -> Result<Contents, BackupError> {
-        // first: also who breaks it off has read what came so far
+        // The audit entry is written first, because even an aborted download discloses data.
         let begun = Change::Audit("began to take a backup of the whole domain".to_owned());
         let begun = self.parts.directory.change(actor, begun).await;
         begun.map_err(|error| BackupError::Unavailable(error.to_string()))?;
@@ -131,7 +130,7 @@ impl Backups {
     }
 }
 
-/// The files with certificates and their keys.
+/// Reads the certificate and key files of this node.
 fn certificates(layout: &Layout) -> Vec<(String, Vec<u8>)> {
     let files = fs::read_dir(layout.tls()).into_iter().flatten().flatten();
     let read = |file: fs::DirEntry| {

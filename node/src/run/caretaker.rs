@@ -1,5 +1,5 @@
-//! Looks after stored bodies while there is time: damaged ones are found before somebody needs them, and the
-//! space of those that nothing names any more is given back.
+//! Scrubs stored message bodies in the background, so that corruption is found before a body is
+//! needed, and garbage-collects unreferenced bodies.
 
 use std::time::Duration;
 
@@ -7,14 +7,13 @@ use posthouse_provisioning::Parts;
 use posthouse_store::Store;
 use tokio_util::sync::CancellationToken;
 
-/// First look after the start, when the node has settled.
+/// The delay before the first scrub, which lets the node finish starting up.
 const FIRST: Duration = Duration::from_secs(10 * 60);
-/// Pause between two rounds.
 const PAUSE: Duration = Duration::from_secs(24 * 3600);
-/// Bytes that are verified in a second: leaves the disk to others.
+/// The rate limit of a scrub, which leaves disk bandwidth for other work.
 const RATE: u64 = 8 << 20;
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, stop: CancellationToken) {
     let mut pause = FIRST;
     loop {

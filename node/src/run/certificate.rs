@@ -1,5 +1,5 @@
-//! Clients may talk to any node, and shall trust one authority and one certificate: what the directory has of both is brought
-//! into this node's folder.
+//! Copies the cluster-wide CA and server certificate from the directory to this node's files.
+//! Clients may connect to any node and should have to trust only one CA and one certificate.
 
 use std::{
     fs,
@@ -17,17 +17,18 @@ use posthouse_directory::{Actor, hosts, key};
 use posthouse_http::{CLIENT_AUTHORITY, CLIENT_CERTIFICATE, KeyPair};
 use posthouse_provisioning::Parts;
 
-/// Follows the directory.
+/// Keeps the certificate files in sync with the directory.
 pub(super) struct Certificate {
     parts: Parts,
     folder: PathBuf,
     names: Vec<String>,
     told: Option<String>,
-    /// What was there when the files were as they should be. Nothing is unsealed or read before one of it is another.
+    /// The state after the last successful sync. Nothing is decrypted or read until this state
+    /// changes.
     seen: Option<Seen>,
 }
 
-/// What the directory has, sealed, and by what a change of the files shows.
+/// The encrypted secrets in the directory, and the size and modification time of the local files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Seen {
     sealed: [Option<Arc<Vec<u8>>>; 2],
@@ -39,12 +40,12 @@ impl Certificate {
         Self { parts, folder, names: Vec::new(), told: None, seen: None }
     }
 
-    /// Further names that the certificate should have.
+    /// Returns the additional names that the certificate should cover.
     pub(super) fn names(&self) -> Vec<String> {
         self.names.clone()
     }
 
-    /// Brings the files up to date; true if something has changed.
+    /// Updates the files, and returns whether the files or the additional names changed.
     pub(super) async fn follow(&mut self) -> bool {
         let changed = match self.step().await {
             Ok(changed) => {
@@ -75,7 +76,7 @@ impl Certificate {
         }
         let auth = &self.parts.auth;
         let read = |name: &str| {
-            // an empty one was taken back
+            // An empty secret means that it was removed.
             let secret = auth.secret(name).filter(|bytes| !bytes.is_empty());
             secret.map(|bytes| {
                 KeyPair::from_bytes(&bytes).with_context(|| format!("{name} is damaged"))
@@ -92,12 +93,12 @@ impl Certificate {
             anyhow::Ok((changed, marks(&folder)))
         };
         let (changed, files) = tokio::task::spawn_blocking(files).await??;
-        // without an authority there is something left to do
+        // As long as the directory has no CA, the next call must try again.
         self.seen = known.then_some(Seen { files, ..present });
         Ok(changed)
     }
 
-    /// The authority that the first node made is the one of all.
+    /// Publishes the CA that the first node created as the CA of all nodes.
     async fn publish(&self) -> Result<()> {
         let folder = self.folder.clone();
         let read = move || -> Result<KeyPair> {
@@ -105,7 +106,7 @@ impl Certificate {
             Ok(KeyPair { certificate: text(CA)?, key: text(CA_KEY)?.into(), ..KeyPair::default() })
         };
         let Ok(own) = tokio::task::spawn_blocking(read).await? else {
-            // a node with a certificate of its own from the start never made one
+            // A node that has had a custom certificate from the start never created a CA.
             return Ok(());
         };
         let actor = Actor::System("authority of the first node".into());
@@ -113,7 +114,7 @@ impl Certificate {
     }
 }
 
-/// Size and time of change of the files that follow the directory.
+/// Returns the size and modification time of each synced file.
 fn marks(folder: &Path) -> [Option<(u64, SystemTime)>; 3] {
     [CA, SHARED.0, SHARED_SECOND.0].map(|name| {
         let file = fs::metadata(folder.join(name)).ok()?;
@@ -121,27 +122,29 @@ fn marks(folder: &Path) -> [Option<(u64, SystemTime)>; 3] {
     })
 }
 
-/// Writes what is not there as it should be; true if something was.
+/// Writes the files that differ from the directory, and returns whether there were any.
 fn bring(folder: &Path, authority: Option<&KeyPair>, given: Option<&KeyPair>) -> Result<bool> {
     let mut changed = false;
     if let Some(authority) = authority
         && !holds(&folder.join(CA), authority)
     {
-        // signed by the former one; first, so that a crash leaves none that nobody trusts
+        // These certificates were issued by the previous CA. They are removed first, so that a
+        // crash cannot leave an untrusted certificate.
         for (certificate, _) in [OWN, OWN_RSA] {
             let _ = fs::remove_file(folder.join(certificate));
         }
         write(folder, (CA, CA_KEY), authority)?;
         changed = true;
     }
-    // the second first: the other one says that all is there
+    // The second certificate is written first, because the primary one signals that the set is
+    // complete.
     let second = given.and_then(|given| given.second.as_deref());
     changed |= follow(folder, SHARED_SECOND, second)?;
     changed |= follow(folder, SHARED, given)?;
     Ok(changed)
 }
 
-/// True if the files were another pair, or should not be there.
+/// Writes or removes one certificate and its key, and returns whether anything changed.
 fn follow(folder: &Path, files: (&str, &str), given: Option<&KeyPair>) -> Result<bool> {
     let certificate = folder.join(files.0);
     match given {
@@ -159,7 +162,8 @@ fn holds(path: &Path, pair: &KeyPair) -> bool {
     fs::read(path).is_ok_and(|text| text == pair.certificate.as_bytes())
 }
 
-/// The key first: the certificate says that both are there.
+/// Writes the key before the certificate, because the certificate signals that both files are
+/// present.
 fn write(folder: &Path, (certificate, key): (&str, &str), pair: &KeyPair) -> Result<()> {
     let _ = fs::remove_file(folder.join(certificate));
     write_file(&folder.join(key), pair.key.as_bytes(), true)?;

@@ -1,5 +1,6 @@
-//! This node as one of a cluster: the real parts follow what the directory says, the leader of the domain
-//! group says what it should be, and administrators see and steer it.
+//! This node's role in the cluster. Every node reconciles its local state with the directory, the
+//! leader of the domain group decides the desired state, and administrators monitor and control the
+//! cluster through the API.
 
 mod archive;
 mod authority;
@@ -60,23 +61,22 @@ pub(super) use sources::ClusterSources;
 use status::NodeStatus;
 pub(super) use updates::Updates;
 
-/// Work that waits for the disk, away from the threads that serve.
+/// Runs blocking disk I/O outside the async worker threads.
 async fn on_disk<T: Send + 'static>(
     work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }
 
-/// What a peer said of itself last.
+/// The status that a peer last reported.
 #[derive(Clone, Debug)]
 struct Heard {
-    /// When, by the monotonic clock.
+    /// The monotonic time of receipt.
     at: Duration,
-    /// What.
     status: NodeStatus,
 }
 
-/// This node's part in the cluster.
+/// The cluster state and services of this node.
 pub(super) struct Cluster {
     node: Node,
     links: Links,
@@ -84,26 +84,26 @@ pub(super) struct Cluster {
     layout: Layout,
     config: NodeConfig,
     identity: Mutex<Identity>,
-    /// The authority that this first node made, as bytes, until the directory has it.
+    /// The serialised CA that the first node created, until it is stored in the directory.
     pending: Mutex<Option<Zeroizing<Vec<u8>>>>,
-    /// Whether an administrator let this node leave.
+    /// Whether an administrator has asked this node to leave the cluster.
     leaving: AtomicBool,
     started: Timestamp,
-    /// Other nodes' last answers.
+    /// The last status of each other node.
     heard: Mutex<BTreeMap<u64, Heard>>,
-    /// What the leader of the domain group is about to do, with the reason.
+    /// The actions that the cluster controller has planned, each with its reason.
     planned: Mutex<Vec<(String, String)>>,
-    /// Ends the program.
+    /// Shuts the process down when cancelled.
     stop: CancellationToken,
-    /// Lets the program start anew.
+    /// Restarts the process when cancelled.
     anew: CancellationToken,
-    /// An order to go on without lost nodes.
+    /// The state of a recovery from permanent node loss.
     recovery: Mutex<recovery::State>,
     moving: moves::Moving,
     filling: filling::Filling,
-    /// This node's readers of external directories.
+    /// This node's synchronisers for external directories.
     sources: Arc<dyn SourceControl>,
-    /// What became of messages here.
+    /// This node's message tracking log.
     history: Option<History>,
 }
 
@@ -139,7 +139,8 @@ impl Cluster {
         Arc::new(this)
     }
 
-    /// Starts everything; ends with `stop`.
+    /// Starts the cluster's request handlers and background tasks. The tasks end when `stop` is
+    /// cancelled.
     pub(super) fn start(
         self: &Arc<Self>,
         tasks: &mut JoinSet<super::services::Ended>,
@@ -175,7 +176,7 @@ impl Cluster {
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 
-    /// Returns when the program should start anew.
+    /// Completes when the process should restart.
     pub(super) async fn starts_anew(&self) {
         self.anew.cancelled().await;
     }
@@ -184,25 +185,26 @@ impl Cluster {
         &self.parts.directory
     }
 
-    /// This node's line in the directory.
+    /// Returns this node's entry in the directory.
     fn own_info(&self) -> Option<NodeInfo> {
         self.parts.directory.nodes().into_iter().find(|node| node.id == self.parts.node)
     }
 
-    /// All other nodes of the directory with a key, removed ones too.
+    /// Returns all other nodes in the directory that have a key, including removed nodes.
     fn known_peers(&self) -> Vec<Peer> {
         let nodes = self.parts.directory.nodes().into_iter();
         nodes.filter(|node| node.id != self.parts.node).filter_map(|node| peer(&node)).collect()
     }
 
-    /// This node, as others should know it.
+    /// Returns the peer entry that other nodes should have for this node.
     fn own_peer(&self) -> Option<Peer> {
         let key = self.identity.lock().key.public_key_hash();
         let addresses = crate::join::advertised(&self.config, Some(self.links.local_addr()));
         Some(Peer { node: NodeId(self.parts.node), addresses, key, removed: false })
     }
 
-    /// Tells the links who there is, and keeps it for the next start. Writes a file.
+    /// Passes the current peers to the cluster links and saves them for the next start. This may
+    /// write a file.
     fn meet(&self) {
         let peers = self.known_peers();
         if peers.is_empty() {
@@ -218,19 +220,20 @@ impl Cluster {
         self.links.set_peers(peers);
     }
 
-    /// Whom this node trusts, and by what it is known.
+    /// Returns a copy of this node's trust store.
     fn trust(&self) -> Trust {
         self.identity.lock().trust.clone()
     }
 
-    /// Writes what [`Cluster::trust`] answers from now on. Only [`follow`] does that, so nobody waits for the disk with the lock.
+    /// Persists and replaces the value that [`Cluster::trust`] returns. Only [`local_state`] calls
+    /// this, so the lock need not be held during disk I/O.
     fn keep(&self, trust: Trust) -> anyhow::Result<()> {
         trust.save(&self.layout.links())?;
         self.identity.lock().trust = trust;
         Ok(())
     }
 
-    /// Reads what lies in the folder of links and concerns only this node.
+    /// Loads the node-local state from the `links` directory.
     fn recall(&self) -> anyhow::Result<()> {
         self.recall_leaving();
         self.recall_authority().inspect_err(|error| {
@@ -238,7 +241,8 @@ impl Cluster {
         })
     }
 
-    /// Whether this node leads the domain group.
+    /// Returns whether this node is the cluster controller: the leader of the domain group, with a
+    /// quorum.
     fn governs(&self) -> bool {
         self.parts.directory.leader() == Some(NodeId(self.parts.node))
             && self.parts.directory.has_quorum()

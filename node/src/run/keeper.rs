@@ -1,5 +1,5 @@
-//! Every user and every room has a mailbox: made when the directory learns of them, and kept to their quota, by the node that
-//! leads the mailbox's store.
+//! Provisions a mailbox for every user and room. The node that leads the mailbox's store creates it
+//! when the account appears in the directory, and keeps its quota up to date.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -12,11 +12,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Register;
 
-/// Pause after the store refused to make a mailbox, and between looks at which stores are led here.
+/// The delay after a failure to create a mailbox, and the interval at which store leadership is
+/// checked.
 const RETRY: Duration = Duration::from_secs(5);
 const PAGE: usize = 1000;
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, stop: CancellationToken) {
     let mut updates = parts.directory.updates();
     let mut pending: HashSet<AccountId> = HashSet::new();
@@ -25,7 +26,8 @@ pub(super) async fn run(parts: Parts, stop: CancellationToken) {
         let now = parts.stores.led_here();
         let before = std::mem::replace(&mut level, parts.stores.level());
         if before != level || now.iter().any(|store| !led.contains(store)) {
-            // who led before may not have got to everybody, and an older program not to rooms
+            // The previous leader may not have provisioned all accounts, and an older release did
+            // not provision rooms.
             pending.extend(everybody(&parts).iter().map(|account| account.id));
         }
         led = now;
@@ -42,7 +44,8 @@ pub(super) async fn run(parts: Parts, stop: CancellationToken) {
                     pending.insert(id);
                 }
             }
-            // The default quota may have changed, or updates were missed: look at everybody.
+            // The default quota may have changed or updates were missed, so all accounts are
+            // checked.
             Ok(Update::Configuration) | Err(RecvError::Lagged(_)) => {
                 pending.extend(everybody(&parts).iter().map(|account| account.id));
             }
@@ -52,14 +55,16 @@ pub(super) async fn run(parts: Parts, stop: CancellationToken) {
     }
 }
 
-/// Makes the mailboxes of `pending` that are in these stores; what could not be done stays in it.
+/// Provisions the `pending` mailboxes that belong to the `led` stores. Accounts that could not be
+/// provisioned remain in `pending`.
 async fn make(parts: &Parts, led: &[GroupId], pending: &mut HashSet<AccountId>) {
     let ids: Vec<_> = pending.iter().copied().collect();
     for id in ids {
         let mailbox = MailboxId(id.0);
         let account = parts.directory.account(id).filter(|account| match account.kind {
             Kind::User(_) => true,
-            // also one that nobody has booked yet: what is not there cannot be moved
+            // A resource gets a mailbox even before its first booking, because a missing mailbox
+            // cannot be moved.
             Kind::Resource(_) => parts.stores.level() >= Request::OBJECTS_LEVEL,
             _ => false,
         });
@@ -79,8 +84,9 @@ async fn make(parts: &Parts, led: &[GroupId], pending: &mut HashSet<AccountId>) 
     }
 }
 
-/// Makes the mailbox or changes its quota, where that is needed: reading first keeps a start from writing
-/// once for every user. Says whether that was done: not while the mailbox is on its way.
+/// Creates the mailbox or updates its quota if necessary. The quota is read first, so that startup
+/// does not write once per user. Returns false if the mailbox is being moved and the call must be
+/// repeated.
 async fn keep(parts: &Parts, mailbox: MailboxId, quota: Quota) -> Result<bool, StoreError> {
     let store = parts.stores.store_of(mailbox);
     let ask = |request| parts.stores.request_in(store, request);

@@ -1,4 +1,4 @@
-//! The mail service as the pages see it, and a daily look at the records of all domains.
+//! The mail operations of the admin API, and a daily check of the DNS records of all domains.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,16 +14,16 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 
-/// How long after the start the records are looked at for the first time.
+/// The delay between startup and the first DNS check.
 const FIRST: Duration = Duration::from_secs(120);
 const DAILY: Duration = Duration::from_secs(24 * 3600);
 
-/// What the pages ask. Cheap to clone.
+/// The implementation of `MailControl` for the admin API. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct Mail {
     smtp: Arc<posthouse_smtp::Context>,
     cluster: Arc<Cluster>,
-    /// What was missing when it was looked last.
+    /// The warnings from the last DNS check.
     missing: Arc<Mutex<Vec<String>>>,
 }
 
@@ -45,7 +45,7 @@ fn view(record: DnsRecord) -> DnsRecordView {
     }
 }
 
-/// What is to be done for a domain, as one sentence.
+/// Returns a one-sentence warning if required DNS records of a domain are missing or wrong.
 fn todo(domain: &str, records: &[DnsRecord]) -> Option<String> {
     let is_open = |record: &&DnsRecord| {
         record.needed && matches!(record.state, RecordState::Missing | RecordState::Wrong)
@@ -68,7 +68,7 @@ impl Mail {
         Self { smtp, cluster, missing: Arc::default() }
     }
 
-    /// Looks at the records of all domains once a day.
+    /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
     pub(super) async fn watch(self, stop: CancellationToken) {
         let mut pause = FIRST;
         loop {

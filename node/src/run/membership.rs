@@ -1,4 +1,5 @@
-//! Looks after machine accounts in directories, and checks what sign-on rests on, where this node leads.
+//! Maintains the machine accounts in external directories and checks the prerequisites of
+//! authentication. Only the leader of the domain group does this.
 
 use std::time::Duration;
 
@@ -7,15 +8,16 @@ use posthouse_cluster::NodeId;
 use posthouse_provisioning::Parts;
 use tokio_util::sync::CancellationToken;
 
-/// First look after the start: a change of a password that a crash left half done is finished.
+/// The delay before the first run, which finishes a password change that a crash interrupted.
 const FIRST: Duration = Duration::from_secs(2);
-/// Pause between two looks: how long a new host name waits for its keys at most.
+/// The interval between runs, which bounds how long a new host name waits for its keys.
 const PAUSE: Duration = Duration::from_secs(15);
 
-/// After the start, before the first check-up; and between two whose outcome could not be kept.
+/// The delay between startup and the first doctor run, and between runs whose result could not be
+/// saved.
 const SETTLED: Duration = Duration::from_secs(60);
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, stop: CancellationToken) {
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
     let (mut pause, mut settled) = (FIRST, Duration::ZERO);

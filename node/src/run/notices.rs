@@ -1,4 +1,5 @@
-//! Administrators hear of a certificate that ends, and of backups that fail, before their users do: by a message, once for the cluster.
+//! Alerts administrators by email to expiring certificates and failing backups before users are
+//! affected. Each alert is sent once per cluster.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,18 +10,17 @@ use posthouse_http::Ending;
 use posthouse_provisioning::Parts;
 use tokio_util::sync::CancellationToken;
 
-/// Pause between two looks.
 const PAUSE: Duration = Duration::from_secs(10);
-/// Space of what was told, in the directory.
+/// The ephemeral space in the directory that records the alerts.
 const SPACE: &str = "notice";
-/// What is noted when a message was delivered.
+/// The value that marks an alert as delivered.
 const DONE: &[u8] = b"told";
-/// How long a node may take to tell something before another one does.
+/// How long one node may take to send an alert before another node takes over.
 const TELLING: Duration = Duration::from_secs(15 * 60);
-/// How long it is remembered that something was told: longer than from the first notice to the last.
+/// How long a sent alert is remembered. This exceeds the time from the first alert to the last.
 const TOLD: Duration = Duration::from_secs(60 * 24 * 3600);
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(
     parts: Parts,
     tls: ServerTls,
@@ -49,7 +49,8 @@ async fn look_at_backups(parts: &Parts, plans: &Plans, mail: &posthouse_smtp::Co
     }
 }
 
-/// `settled`: what was told last, here or by another node.
+/// Sends an alert if the certificate is about to expire. `last_sent` is the key of the last alert
+/// that any node has sent.
 async fn look(
     parts: &Parts,
     tls: &ServerTls,
@@ -75,7 +76,8 @@ async fn look(
     }
 }
 
-/// Tells it unless some node has, or is about to. Returns whether it is told.
+/// Sends an alert unless a node has sent it or is sending it. Returns whether the alert has been
+/// sent.
 async fn tell(
     parts: &Parts,
     mail: &posthouse_smtp::Context,
@@ -98,7 +100,8 @@ async fn tell(
     }
 }
 
-/// False if another node has noted it already, or nothing can be noted now.
+/// Takes the lease on an alert or, with `done`, marks the alert as sent. Returns false if another
+/// node holds the lease or the directory is not writable.
 async fn note(parts: &Parts, key: &[u8], lasts: Duration, done: bool) -> bool {
     let change = Change::PutEphemeral {
         space: SPACE.to_owned(),
@@ -118,7 +121,7 @@ mod tests {
     use super::*;
     use crate::run::testing;
 
-    /// What the administrator got.
+    /// Returns the messages in the administrator's inbox.
     async fn inbox(parts: &Parts) -> Vec<String> {
         let mailbox = MailboxId(parts.directory.login("admin").unwrap().id.0);
         let request = Request::Folder { mailbox, name: "INBOX".into() };

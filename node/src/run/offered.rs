@@ -1,4 +1,5 @@
-//! Answers that the appliance has put into the data folder: they are applied and removed, since they may hold passwords.
+//! Applies the answers file that the appliance has placed in the data directory. The file is then
+//! erased, because it may contain passwords.
 
 use std::{
     fs,
@@ -26,27 +27,26 @@ use crate::{
     start::LazyOpen,
 };
 
-/// How long a node waits before it knocks again; twice as long every time, up to the second.
+/// The initial and the maximum delay between join attempts. The delay doubles after each attempt.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
-/// How long a machine that was just turned on waits for an address before it looks for a directory to join: a failed try
-/// is not repeated, since it may have used an administrator's password.
+/// How long a freshly booted machine waits for an IP address before it joins an external directory.
+/// A failed attempt is not repeated, because it may have used an administrator's password.
 const NETWORK: Duration = Duration::from_secs(60);
-/// How often it looks.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// What became of them.
+/// The outcome of an unattended set-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Offered {
-    /// There are none, or none that can be used: another way to set the node up is needed.
+    /// There is no usable answers file, so the node must be set up in another way.
     Nothing,
     /// The node is set up.
     Applied,
-    /// The node was told to stop before; they stay.
+    /// The node was stopped first. The answers file is kept.
     Stopped,
 }
 
-/// Applies them. A cluster that does not answer yet is asked again; whatever else is wrong with them does not become
-/// better: it is written down for the console, and they are removed.
+/// Applies the answers file. A join that fails transiently is retried. Any other error is
+/// permanent: it is recorded for the console, and the answers file is erased.
 pub(super) async fn answer(
     layout: &Layout,
     joiner: &FolderJoiner,
@@ -60,7 +60,7 @@ pub(super) async fn answer(
     let clock = Environment::real().clock;
     let door = Door { folder: joiner.clone(), may_open: Arc::default() };
     let mut pause = AGAIN.0;
-    // none of the waits below is a start that hangs
+    // systemd must not mistake the waits below for a hung start.
     wait::tell_ready("setting up as the answers say");
     loop {
         match once(&path, &door, lazy, stop).await {
@@ -73,7 +73,7 @@ pub(super) async fn answer(
             Err(error) => {
                 let problem = format!("The answers cannot be applied: {error:#}\n");
                 tracing::warn!(target: "warning", problem = problem.trim_end(), "offered answers");
-                // a full disk must not start another round
+                // The error is ignored, because a full disk must not cause another attempt.
                 let _ = write_file(&layout.data.join(ANSWERS_PROBLEM), problem.as_bytes(), false);
             }
         }
@@ -89,12 +89,14 @@ pub(super) async fn answer(
     }
 }
 
-/// The node was set up another way: what was wrong with answers is of no interest any more.
+/// Removes the record of a problem with the answers file, which is obsolete once the node is set
+/// up.
 pub(super) fn forget(layout: &Layout) {
     let _ = fs::remove_file(layout.data.join(ANSWERS_PROBLEM));
 }
 
-/// False: told to stop before anything was done.
+/// Makes one attempt to apply the answers file. Returns false if the node was stopped before
+/// anything was done.
 async fn once(
     path: &Path,
     door: &Door,
@@ -111,7 +113,8 @@ async fn once(
     apply_answers(&answers, door, lazy).await.map(|()| true)
 }
 
-/// Whether it comes or not: who looks for the directory says what is missing.
+/// Waits for an IP address. A timeout is not an error, because the directory lookup then reports
+/// what is missing.
 async fn wait_for_network() {
     let clock = Environment::real().clock;
     let mut waited = Duration::ZERO;
@@ -127,7 +130,7 @@ fn remove(path: &Path) {
     }
 }
 
-/// Joins a cluster, and notes whether it may take this node later.
+/// Joins a cluster, and records whether a failure was transient.
 struct Door {
     folder: FolderJoiner,
     may_open: Arc<AtomicBool>,

@@ -1,4 +1,5 @@
-//! Asks other servers for mail that waits there, each once in its time for the whole cluster.
+//! Polls other servers for queued mail with ETRN. Each server is polled once per interval for the
+//! whole cluster.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,12 +9,11 @@ use posthouse_provisioning::Parts;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-/// Pause between two looks.
 const PAUSE: Duration = Duration::from_secs(20);
-/// Space of who asks next, in the directory.
+/// The ephemeral space in the directory that holds the lease for each polled server.
 const SPACE: &str = "pickup";
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, mail: Arc<posthouse_smtp::Context>, stop: CancellationToken) {
     loop {
         tokio::select! {
@@ -39,7 +39,7 @@ async fn ask(mail: &posthouse_smtp::Context, pickup: Pickup) {
     }
 }
 
-/// What a clock on the wall of this machine shows.
+/// Converts a timestamp to the local time of this machine.
 fn local(at: Timestamp) -> Option<LocalTime> {
     let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
     let at = at.to_zoned_datetime(jiff::tz::TimeZone::system());
@@ -58,7 +58,8 @@ fn is_time(parts: &Parts, pickup: &Pickup) -> bool {
     times.zip(local(parts.env.clock.now())).is_some_and(|(times, now)| times.holds(now))
 }
 
-/// False if a node has asked lately, or nothing can be noted now.
+/// Takes the lease for one polling interval. Returns false if a node has already polled in this
+/// interval or the directory is not writable.
 async fn is_first(parts: &Parts, id: Uuid, pickup: &Pickup) -> bool {
     let key = id.as_bytes().to_vec();
     if parts.directory.ephemeral(SPACE, &key).is_some() {

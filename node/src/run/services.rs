@@ -1,4 +1,4 @@
-//! The services of a node that is set up: started together, watched, stopped together.
+//! Starts, supervises and stops the services of a node that is set up.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -25,20 +25,21 @@ use super::{
 };
 use crate::{certificates, given_up, logging, start::Open};
 
-/// How long services may take to end their connections.
+/// How long services may take to close their connections at shutdown.
 const DRAIN: Duration = Duration::from_secs(10);
-/// How often certificate files and the state of the groups are looked at.
+/// The interval at which the certificate files and the state of the groups are checked.
 const WATCH: Duration = Duration::from_secs(5);
-/// Where the source of this program can be had (AGPL-3.0 §13): the pages lead there.
+/// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
 const SOURCE: &str = "see the Source link of the web pages";
-/// How often the node's own certificate is renewed where it is about to expire.
+/// The interval at which the node's own certificate is checked for renewal.
 const RENEWAL: Duration = Duration::from_secs(24 * 3600);
-/// How long a node runs before it does what takes a processor for seconds and can wait.
+/// The delay after startup before the RSA key is generated, which takes seconds of CPU time and is
+/// not urgent.
 const SETTLED: Duration = Duration::from_secs(60);
-/// Connections to the set-up pages.
+/// The connection limits of the set-up wizard.
 pub(super) const SETUP_LIMITS: ConnectionLimits = ConnectionLimits { total: 200, per_address: 50 };
 
-/// What services are made from.
+/// The resources from which the services are built.
 pub(super) struct Node<'a> {
     pub(super) layout: &'a Layout,
     pub(super) config: &'a NodeConfig,
@@ -47,7 +48,7 @@ pub(super) struct Node<'a> {
     pub(super) metrics: PrometheusHandle,
 }
 
-/// HTTP options with fixed limits.
+/// Returns HTTP server options with fixed connection limits.
 pub(super) fn http_options(
     tls: Option<ServerTls>,
     gate: Gate,
@@ -56,18 +57,20 @@ pub(super) fn http_options(
     ServeOptions { tls, gate, limits: Arc::new(move || limits) }
 }
 
-/// How services ended.
+/// The reason why the services ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// Told to.
+    /// The node was asked to stop.
     Stopped,
-    /// The disk was full when a database had to be written, and has room again: everything that was agreed on is
-    /// in the log, and a new start applies it. Or the cluster went on without what this node's directory has, or this node
-    /// with what it has.
+    /// The process must restart, for one of three reasons:
+    /// - A full disk stopped a database and has free space again. All committed entries are in the
+    ///   Raft log, and the restart applies them.
+    /// - The cluster's directory has diverged from this node's copy.
+    /// - A recovery has made this node's copy of the directory authoritative.
     Anew,
 }
 
-/// Runs all services until `stop`, or until one of them fails.
+/// Runs all services until `stop` is cancelled or one of them fails.
 pub(super) async fn run(
     node: Node<'_>,
     listeners: Listeners,
@@ -87,23 +90,24 @@ pub(super) async fn run(
     let (mut starter, mail) =
         Starter::new(&node, &parts, sources, control, (&cluster, history, lessons, stop.clone()))?;
     let mut bound = super::places(&listeners)?;
-    // the system may have chosen it
+    // The operating system may have chosen the port.
     if let Some((_, address)) = bound.iter().find(|(port, _)| *port == Port::Https) {
         starter.https_port = address.port();
     }
     bound.push((Port::Nodes, node.open.links.local_addr()));
-    // Only now: the command line that finds these addresses needs the token, too.
+    // The addresses are published only now, because a CLI that finds them also needs the local
+    // token.
     super::publish(node.layout, &bound)?;
     let shown: Vec<_> =
         bound.iter().map(|(port, address)| format!("{} {address}", port.name())).collect();
     for (port, listener) in listeners {
         starter.start(port, listener, &mut tasks);
     }
-    // those that are taken now
+    // Ports that are busy now are bound in the background.
     let mut later = JoinSet::new();
     let silent = &node.open.silent;
     for (port, address) in silent.addresses() {
-        // the links wait for theirs
+        // The cluster links retry their own port.
         if port != Port::Nodes {
             later.spawn(silent.clone().patiently(port, address));
         }
@@ -178,7 +182,7 @@ async fn named(name: &'static str, task: impl Future<Output = ()>) -> Ended {
     (name, Ok(()))
 }
 
-/// Makes services from the node's parts.
+/// Holds the contexts of all services, and starts a service on each listener.
 struct Starter {
     smtp: Arc<posthouse_smtp::Context>,
     sender: Arc<posthouse_smtp::SenderContext>,
@@ -226,7 +230,7 @@ impl Starter {
                     (name, outcome.map_err(Into::into))
                 });
             }
-            // the links listen there
+            // The cluster links listen on this port.
             Port::Nodes => {}
             Port::Https | Port::Admin => {
                 let (mut router, options) =
@@ -252,7 +256,8 @@ impl Starter {
     }
 }
 
-/// Time zones, with that of this machine where a calendar names none.
+/// Returns the time zone database, with the system time zone as the default for calendars that
+/// specify none.
 fn zones() -> posthouse_groupware::Zones {
     let zones = posthouse_groupware::Zones::default();
     let here = jiff::tz::TimeZone::system();
@@ -470,14 +475,14 @@ impl Starter {
     }
 }
 
-/// When the certificate ends that this node shows to most clients.
+/// Exports the expiry time of the node's primary certificate as a metric.
 fn tell_end(tls: &ServerTls) {
     if let Some(shown) = tls.presented() {
         metrics::gauge!("posthouse_certificate_end_timestamp_seconds").set(shown.valid.1 as f64);
     }
 }
 
-/// Asks the DNS server of `node.toml`, or the system's.
+/// Returns a resolver that uses the DNS server from `node.toml`, or the system configuration.
 fn resolver(config: &NodeConfig) -> Result<posthouse_smtp::Resolver> {
     let resolver = match config.dns {
         Some(server) => posthouse_smtp::Resolver::at(server),
@@ -488,7 +493,7 @@ fn resolver(config: &NodeConfig) -> Result<posthouse_smtp::Resolver> {
 
 type Groups = Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>;
 
-/// State of all groups of this node.
+/// Returns a function that reports the status of all groups on this node.
 fn groups(parts: &Parts) -> Groups {
     let (directory, stores) = (parts.directory.clone(), parts.stores.clone());
     Arc::new(move || {
@@ -505,7 +510,8 @@ fn except_directory_on_full_disk(groups: Groups) -> Groups {
     Arc::new(move || groups().into_iter().filter(|group| !omitted(group)).collect())
 }
 
-/// Not ready: a group has no leader, or acknowledges nothing because of its disk.
+/// Returns the readiness check. It fails if a group has no leader or cannot acknowledge writes
+/// because of its disk.
 fn ready(groups: Groups) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
     Arc::new(move || {
         for group in groups() {
@@ -520,30 +526,32 @@ fn ready(groups: Groups) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
     })
 }
 
-/// Where browsers are sent: the pages' port, 443 where it is not fixed.
+/// Returns the HTTPS port that browsers are redirected to, or 443 if none is configured.
 fn https_port(config: &NodeConfig) -> u16 {
     let https = config.addresses().into_iter().find(|(port, _)| *port == Port::Https);
     https.map_or(443, |(_, address)| address.port())
 }
 
-/// Whether a group stands still because the disk was full, and there is room again. A failed sync is another
-/// matter: what it left behind is not known, and nothing is tried again by itself.
+/// Returns whether a group was stopped by a full disk that now has free space again. A failed sync
+/// is never retried automatically, because the state that it left on disk is unknown.
 fn has_room_again(node: &Node<'_>, parts: &Parts) -> bool {
     let was_full = |status: GroupStatus| status.stopped_by_full_disk;
     let free = || parts.env.disk.free_space(&node.layout.data).unwrap_or(0);
     groups(parts)().into_iter().any(was_full) && free() >= Rules::default().room
 }
 
-/// Own certificates get an RSA key when the node has settled, or when a client could not connect: it takes a processor for a while.
+/// Generates the RSA key for certificates of the built-in CA. This is CPU-intensive, so it waits
+/// for `RSA_KEYGEN_DELAY` or for a failed TLS handshake.
 #[derive(Default)]
 struct RsaKey {
     making: Option<JoinHandle<()>>,
-    /// It was made, or cannot be made.
+    /// Whether generation has succeeded or failed.
     over: bool,
 }
 
 impl RsaKey {
-    /// True once, when there is one that is not in use yet.
+    /// Starts key generation when it is due. Returns true once, when generation has finished and
+    /// the key is not in use yet.
     fn is_new(&mut self, folder: &Path, tls: &ServerTls, settled: bool) -> bool {
         if self.over || tls.kinds().contains(&"RSA") {
             return false;
@@ -564,7 +572,8 @@ impl RsaKey {
     }
 }
 
-/// Looks after certificate files and the health of the groups. Ends when the node should start anew.
+/// Monitors the certificate files and the health of the groups. Returns when the node should
+/// restart.
 async fn watch(node: &Node<'_>, parts: &Parts) {
     let Ok(mut hangup) = wait::reload_signal() else { return std::future::pending().await };
     let folder = node.layout.tls();
@@ -573,7 +582,7 @@ async fn watch(node: &Node<'_>, parts: &Parts) {
     let groups = groups(parts);
     let ready = ready(groups);
     let mut healthy = true;
-    // whatever an earlier start has told the console
+    // The initial value forces an update of whatever an earlier run reported to the console.
     let mut told = Err(String::new());
     let (began, mut rsa) = (parts.env.clock.monotonic(), RsaKey::default());
     let mut looked = began;

@@ -1,4 +1,5 @@
-//! Each domain has keys for signing its mail: the node that leads the domain group makes them.
+//! Creates and rotates the DKIM keys of each domain, and creates the SRS secret. Only the leader of
+//! the domain group does this.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,14 +10,13 @@ use posthouse_provisioning::Parts;
 use posthouse_smtp::{SRS_SECRET, SenderContext, secret_name};
 use tokio_util::sync::CancellationToken;
 
-/// Pause between two looks.
 const PAUSE: Duration = Duration::from_secs(20);
-/// Pause between two looks whether DNS has the keys that follow.
+/// The interval at which DNS is checked for the successor keys.
 const ASKED: Duration = Duration::from_secs(1_800);
-/// Age at which keys get others that follow them.
+/// The age at which successor keys are generated.
 const MONTHS: i32 = 12;
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: Parts, sender: Arc<SenderContext>, stop: CancellationToken) {
     let mut asked: Option<Duration> = None;
     loop {
@@ -48,7 +48,8 @@ async fn make_missing(parts: &Parts) {
         }
     }
     for domain in parts.directory.domains() {
-        // one that cannot be read is not replaced: its records are in DNS
+        // Keys that cannot be decrypted are not replaced, because their records are published in
+        // DNS.
         if parts.directory.secret(&secret_name(domain.id)).is_some() {
             continue;
         }
@@ -62,7 +63,8 @@ async fn make_missing(parts: &Parts) {
     }
 }
 
-/// Old keys get others that follow them; these take over when the world can check what they sign.
+/// Generates successors for old keys, and activates the successors once DNS publishes them, so that
+/// receivers can verify their signatures.
 async fn renew<F: Future<Output = bool>>(parts: &Parts, are_in_dns: impl Fn(String, Keys) -> F) {
     let now = parts.env.clock.now();
     for domain in parts.directory.domains() {
@@ -109,13 +111,13 @@ fn year_and_month(at: Timestamp) -> (i32, i32) {
     (at.year(), i32::from(u8::from(at.month())))
 }
 
-/// Names year and month, so that people see how old a key is.
+/// Returns a selector that encodes the year and month, so that the age of a key is visible.
 fn selector(at: Timestamp) -> String {
     let (year, month) = year_and_month(at);
     format!("ph{:02}{month:02}", year % 100)
 }
 
-/// How old keys with this selector are.
+/// Returns the age in months of the keys with this selector.
 fn months_since(selector: &str, now: Timestamp) -> Option<i32> {
     let (year, month) = year_and_month(now);
     let digits = selector.strip_prefix("ph")?;

@@ -1,4 +1,4 @@
-//! Reading external directories, and what the API can do with them.
+//! Synchronises external directories, and implements the source operations of the admin API.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use posthouse_sources::{
     Understood, preview, preview_entry,
 };
 
-/// The readers of all sources. Dropped: they stop.
+/// The synchronisers of all sources. They stop when this value is dropped.
 pub(super) struct Sources {
     parts: Parts,
     syncer: Syncer,
 }
 
 impl Sources {
-    /// Starts reading what the directory lists.
+    /// Starts synchronising the sources that the directory lists.
     pub(super) fn start(parts: &Parts) -> Arc<Self> {
         let auth = parts.auth.clone();
         let unseal = move |spec: &SourceSpec| {

@@ -1,4 +1,4 @@
-//! A node of one, for tests of what runs beside the services.
+//! A single-node cluster for tests of the background jobs.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::start::{LazyOpen, Open, SetupOpener, open};
 const ANSWERS: &str = "host = 'mail.example.test'\ndomain = 'example.test'\n\
     administrator = { name = 'admin', password = 'a good Passphrase 26' }";
 
-/// Opens the node in this folder; one that is new is set up, with the user `admin`.
+/// Opens the node in `folder`. A new node is set up with the user `admin`.
 pub(super) async fn node(folder: &Path) -> Open {
     let layout = Layout::create(folder).unwrap();
     let config = NodeConfig::load(folder).unwrap();
@@ -26,11 +26,12 @@ pub(super) async fn node(folder: &Path) -> Open {
     lazy.take().await.unwrap()
 }
 
-/// A certificate for these names, by itself, and its key. It has been good for so many days, and will be.
+/// Returns a self-signed certificate for `names` and its key. It is valid from `past` days ago
+/// until `future` days from now.
 pub(super) fn certificate(names: &[&str], past: i64, future: i64) -> (String, String) {
     let names: Vec<_> = names.iter().map(ToString::to_string).collect();
     let mut params = CertificateParams::new(names).unwrap();
-    // some hours more, so that the last day has not begun
+    // The extra hours keep the number of remaining whole days from rounding down.
     let now = OffsetDateTime::now_utc() + Duration::hours(2);
     params.not_before = now - Duration::days(past);
     params.not_after = now + Duration::days(future);

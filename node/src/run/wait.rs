@@ -1,10 +1,10 @@
-//! Signals in, state out to systemd.
+//! Handles Unix signals and sends status notifications to systemd.
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Cancels `stop` at SIGINT or SIGTERM. The second signal ends the process at once: everything that was
-/// acknowledged is on disk anyway.
+/// Cancels `stop` on SIGINT or SIGTERM. A second signal exits immediately, which is safe because
+/// everything that was acknowledged is on disk.
 pub(super) fn stop_on_signal(stop: CancellationToken) {
     let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
     let (Ok(mut interrupt), Ok(mut terminate)) = signals else {
@@ -24,12 +24,12 @@ pub(super) fn stop_on_signal(stop: CancellationToken) {
     });
 }
 
-/// SIGHUP: look at the certificate files again.
+/// Returns the stream of SIGHUP signals, which trigger a reload of the certificate files.
 pub(super) fn reload_signal() -> std::io::Result<tokio::signal::unix::Signal> {
     signal(SignalKind::hangup())
 }
 
-/// Tells systemd that the node serves.
+/// Notifies systemd that the node is ready, with a status text.
 pub(super) fn tell_ready(status: &str) {
     let _ =
         sd_notify::notify(&[sd_notify::NotifyState::Ready, sd_notify::NotifyState::Status(status)]);

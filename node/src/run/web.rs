@@ -1,4 +1,4 @@
-//! The way out for pictures that mail names.
+//! Fetches the remote images that messages refer to.
 
 use std::{
     net::{IpAddr, SocketAddr},

@@ -1,7 +1,9 @@
-//! How long questions about the emails of a large folder take: `email_rate FOLDER [MESSAGES]`.
+//! Measures the latency of email queries on a large folder: `email_rate FOLDER [MESSAGES]`.
 //!
-//! 1,000,000 small messages in threads of three, stored as IMAP does it and numbered afterwards. FOLDER must be empty or missing.
-//! Prints one line of JSON with milliseconds; "first" is a list that is not in memory yet, all else is a median.
+//! By default, the benchmark appends 1,000,000 small messages in threads of three, as IMAP would,
+//! and the store assigns their email ids afterwards. FOLDER must be empty or missing. The output is
+//! one line of JSON with times in milliseconds. A "first" value measures a query whose result is
+//! not cached yet; repeated operations report the median.
 
 use std::{path::PathBuf, time::Instant};
 
@@ -14,7 +16,7 @@ use posthouse_store::{
 use uuid::Uuid;
 
 const MAILBOX: MailboxId = MailboxId(Uuid::from_u128(1));
-/// How often each question is asked.
+/// The number of times that each query is repeated.
 const ROUNDS: usize = 21;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;

@@ -1,8 +1,8 @@
-//! How fast a mailbox moves from one store to another, and how long it cannot be changed meanwhile:
-//! `move_rate FOLDER [MIB] [MESSAGE_KIB]`.
+//! Measures the throughput of a mailbox move between two stores, and how long the move blocks
+//! writes: `move_rate FOLDER [MIB] [MESSAGE_KIB]`.
 //!
-//! Two stores of one node on one disk. While the mailbox moves, a client delivers to it and flags in it all
-//! the time. FOLDER must be empty or missing. Prints one line of JSON.
+//! Both stores run on one node and share one disk. During the move, a client continuously appends
+//! messages and sets flags. FOLDER must be empty or missing. The output is one line of JSON.
 
 use std::{
     path::PathBuf,
@@ -27,7 +27,7 @@ const MOVE: MoveId = MoveId(1 << 100);
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// A directory of one mailbox.
+/// A directory that tracks a single mailbox. The flag is set once the mailbox has moved.
 #[derive(Clone, Default)]
 struct Directory(Arc<AtomicBool>);
 
@@ -142,7 +142,7 @@ async fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Notes when the switch is done.
+/// Records the time at which the mailbox switches to the target store.
 async fn watch(
     progress: Arc<parking_lot::Mutex<posthouse_store::Progress>>,
     started: Instant,
@@ -182,7 +182,7 @@ async fn fill(stores: &Stores, mib: usize, kib: usize) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Appends and flags until it is told to stop; how many changes that were.
+/// Appends messages and sets flags until `stop` is set. Returns the number of changes.
 async fn work(
     stores: Stores,
     stop: Arc<AtomicBool>,

@@ -1,7 +1,9 @@
-//! How many deliveries and fetches a store does per second: `store_rate FOLDER [SECONDS]`.
+//! Measures how many deliveries and fetches a store handles per second:
+//! `store_rate FOLDER [SECONDS]`.
 //!
-//! Deliveries of 20 KiB by 16 writers, each to one of 16 mailboxes; then 16 sessions select, change a flag
-//! of one message, and fetch bodies. FOLDER must be empty or missing. Prints one line of JSON.
+//! First, 16 writers deliver messages of 20 KiB, each to its own mailbox. Then 16 sessions select
+//! the INBOX, change a flag of one message, and fetch bodies. FOLDER must be empty or missing. The
+//! output is one line of JSON.
 
 use std::{
     path::PathBuf,
@@ -19,12 +21,12 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-/// Writers, readers and mailboxes.
+/// The number of writers, of readers and of mailboxes.
 const SESSIONS: u128 = 16;
-/// Length of a message in bytes.
+/// The size of a message in bytes.
 const SIZE: usize = 20 * 1024;
 
-/// An odd number that makes consecutive ids far from each other.
+/// An odd multiplier that scatters consecutive ids.
 const SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -38,7 +40,7 @@ async fn main() -> Result<(), Failure> {
     let node = Node::open(Environment::real(), options).await?;
     let (group, folder) = (GroupId(1), folder.join("store"));
     let options = StoreOptions { group, folder, bootstrap: true, readers: 4 };
-    // the way that protocols take
+    // Requests go through `Stores`, as those of the protocol servers do.
     let store = Stores::single(Store::open(&node, options).await?);
     for session in 0..SESSIONS {
         let mailbox = MailboxId(Uuid::from_u128(session));
@@ -82,7 +84,7 @@ async fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lets all sessions do one thing after the other for a while; how many per second.
+/// Runs `operation` in a loop in every session for `duration`. Returns the operations per second.
 async fn measure<F, T>(time: Duration, act: F) -> Result<f64, Failure>
 where
     F: Fn(u128, u64) -> T + Clone + Send + Sync + 'static,
@@ -127,7 +129,7 @@ async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), Failur
     };
     let local = vec![LocalRecipient { mailbox, address: "bob@example.test".into() }];
     let message = Message(text.into_bytes().into());
-    // spread like random ones
+    // The ids are scattered to resemble random ones.
     let delivery = DeliveryId(((session << 64) | u128::from(number)).wrapping_mul(SPREAD));
     let relay = Vec::new();
     match store.request(Request::DeliverOnce { delivery, envelope, local, relay, message }).await? {
@@ -136,7 +138,7 @@ async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), Failur
     }
 }
 
-/// What SELECT asks for.
+/// Sends the requests of an IMAP SELECT.
 async fn select(store: Stores, session: u128) -> Result<(), Failure> {
     let mailbox = MailboxId(Uuid::from_u128(session));
     let inbox = Request::Folder { mailbox, name: "INBOX".into() };
@@ -149,7 +151,7 @@ async fn select(store: Stores, session: u128) -> Result<(), Failure> {
     }
 }
 
-/// What STORE of one message asks for.
+/// Sends the requests of an IMAP STORE on one message.
 async fn mark(
     store: Stores,
     items: Arc<Vec<Vec<Item>>>,

@@ -1,4 +1,4 @@
-//! Bodies that the database names and that are not on this node's disk.
+//! Tracks message bodies that the database references but that are missing from this node's disk.
 
 use std::collections::HashMap;
 
@@ -7,8 +7,8 @@ use tokio::sync::Notify;
 
 use crate::BodyHash;
 
-/// What is missing, and what came. Shared by the state machine, which learns of bodies, and the task that
-/// fetches them.
+/// The missing bodies and the fetch statistics. Shared by the state machine, which reports missing
+/// bodies, and the task that fetches them.
 #[derive(Default)]
 pub(crate) struct Absent {
     state: Mutex<State>,
@@ -17,7 +17,7 @@ pub(crate) struct Absent {
 
 #[derive(Default)]
 struct State {
-    /// With their sizes in bytes.
+    /// The missing bodies with their sizes in bytes.
     missing: HashMap<BodyHash, u32>,
     look: Look,
     fetched: Progress,
@@ -32,7 +32,7 @@ enum Look {
     Done,
 }
 
-/// Number and bytes of bodies.
+/// A number of bodies and their total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub bodies: u64,
@@ -40,19 +40,19 @@ pub(crate) struct Progress {
 }
 
 impl Absent {
-    /// A body is missing.
+    /// Records a missing body.
     pub(crate) fn add(&self, hash: BodyHash, size: u32) {
         self.state.lock().missing.insert(hash, size);
         self.changed.notify_one();
     }
 
-    /// The database was replaced: everything may be missing.
+    /// Schedules a full scan. After the database has been replaced, any body may be missing.
     pub(crate) fn look_again(&self) {
         self.state.lock().look = Look::Due;
         self.changed.notify_one();
     }
 
-    /// Whether database and disk are to be compared now.
+    /// Starts a scan if one is due, and returns whether the caller must run it.
     pub(crate) fn begin_look(&self) -> bool {
         let mut state = self.state.lock();
         let due = state.look == Look::Due;
@@ -62,7 +62,7 @@ impl Absent {
         due
     }
 
-    /// They were compared: what is missing was added.
+    /// Marks the scan as complete. The caller has added all bodies that it found missing.
     pub(crate) fn end_look(&self) {
         let mut state = self.state.lock();
         if state.look == Look::UnderWay {
@@ -70,7 +70,7 @@ impl Absent {
         }
     }
 
-    /// A body came, or is not needed any more (`came` is false).
+    /// Removes a body that was fetched or, if `was_fetched` is false, need not be fetched.
     pub(crate) fn remove(&self, hash: &BodyHash, came: bool) {
         let mut state = self.state.lock();
         if let Some(size) = state.missing.remove(hash)
@@ -81,25 +81,25 @@ impl Absent {
         }
     }
 
-    /// Some of what is missing.
+    /// Returns up to `limit` missing bodies.
     pub(crate) fn some(&self, limit: usize) -> Vec<(BodyHash, u32)> {
         self.state.lock().missing.iter().take(limit).map(|(hash, size)| (*hash, *size)).collect()
     }
 
-    /// Whether everything is there for certain.
+    /// Returns whether a scan has completed and no body is missing.
     pub(crate) fn is_complete(&self) -> bool {
         let state = self.state.lock();
         state.look == Look::Done && state.missing.is_empty()
     }
 
-    /// What is missing, and what came so far.
+    /// Returns the totals of the missing bodies and of the bodies fetched so far.
     pub(crate) fn progress(&self) -> (Progress, Progress) {
         let state = self.state.lock();
         let bytes = state.missing.values().map(|size| u64::from(*size)).sum();
         (Progress { bodies: state.missing.len() as u64, bytes }, state.fetched)
     }
 
-    /// Returns when there may be something to do.
+    /// Waits until there may be new work for the fetch task.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }

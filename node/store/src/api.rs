@@ -1,4 +1,4 @@
-//! The mailbox API: the things that requests and answers are about.
+//! The data types of the mailbox API, which requests and responses refer to.
 
 use std::time::Duration;
 
@@ -7,33 +7,35 @@ use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// A mailbox: one owner's folders. The id of the owning account, so it survives renames.
+/// Identifies a mailbox, which holds all folders of one owner. It is the id of the owning account,
+/// so it survives renames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MailboxId(pub Uuid);
 
-/// A folder within a mailbox. Never used twice in a store.
+/// Identifies a folder within a mailbox. A store never reuses a folder id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FolderId(pub u64);
 
-/// An entry of a spool. Never used twice in a cluster: each store numbers from another beginning.
+/// Identifies a spool entry. Ids are unique in the cluster, because each store allocates them from
+/// a different base.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SpoolId(pub u64);
 
 impl SpoolId {
     const BITS: u32 = 32;
 
-    /// Below the first entry of a store's spool.
+    /// Returns the id just below the first entry of a store's spool.
     pub fn beginning(store: GroupId) -> Self {
         Self(store.0.saturating_sub(1) << Self::BITS)
     }
 
-    /// The store whose spool it is in.
+    /// Returns the store whose spool holds this entry.
     pub fn store(self) -> GroupId {
         GroupId((self.0 >> Self::BITS) + 1)
     }
 }
 
-/// BLAKE3 hash of a body: its name.
+/// The BLAKE3 hash of a message body, which identifies the body.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BodyHash(pub [u8; 32]);
 
@@ -43,45 +45,49 @@ impl std::fmt::Debug for BodyHash {
     }
 }
 
-/// Chosen at random by whoever asks. A request that changes something and is repeated with the same
-/// id (after a lost answer) takes effect once and gets the first answer again.
+/// An idempotency key that the caller chooses at random. A write that is retried with the same id,
+/// for example after a lost response, takes effect once and returns the original response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RequestId(pub u128);
 
-/// One message on its way to its recipients, chosen at random by whoever accepts it. A mailbox gets it
-/// once, by whatever way and however often it comes.
+/// Identifies one message in transit to its recipients. The node that accepts the message chooses
+/// the id at random. A mailbox receives the message once, however often and by whichever route it
+/// arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryId(pub u128);
 
-/// A unique identifier of an item in a folder (RFC 9051 §2.3.1.1): ascending, never used twice.
+/// The unique identifier of an item in a folder (RFC 9051 §2.3.1.1). UIDs ascend and are never
+/// reused.
 pub type Uid = u32;
 
-/// A modification sequence (RFC 7162): ascending within a mailbox, the same for all folders of it.
+/// A modification sequence (RFC 7162). It ascends within a mailbox and is shared by all of its
+/// folders.
 pub type ModSeq = u64;
 
-/// One or more uids or sequence numbers as closed ranges, ascending and not touching.
+/// A set of UIDs or sequence numbers, as ascending inclusive ranges that neither overlap nor
+/// adjoin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UidSet(pub Vec<(Uid, Uid)>);
 
-/// Limits of one mailbox; `None` is unlimited.
+/// The limits of one mailbox. `None` means unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota {
-    /// Sum of item sizes in bytes.
+    /// The maximum total size of the items in bytes.
     pub bytes: Option<u64>,
-    /// Number of items.
+    /// The maximum number of items.
     pub items: Option<u64>,
 }
 
-/// What a mailbox uses.
+/// The quota usage of a mailbox.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
-    /// Sum of item sizes in bytes.
+    /// The total size of the items in bytes.
     pub bytes: u64,
-    /// Number of items.
     pub items: u64,
 }
 
-/// What a folder is for (RFC 6154); the mailbox is created with one of each kind of mail but `None`.
+/// The special use of a folder (RFC 6154). A new mailbox has one folder for each mail use except
+/// `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum FolderUse {
     /// An ordinary folder.
@@ -99,59 +105,63 @@ pub enum FolderUse {
     Junk,
     /// \Archive
     Archive,
-    /// Level 10. Events.
+    /// A calendar of events. Requires level 10.
     Calendar,
-    /// Level 10. Tasks.
+    /// A task list. Requires level 10.
     Tasks,
-    /// Level 10. People and groups of them.
+    /// An address book of contacts and contact groups. Requires level 10.
     Contacts,
-    /// Level 10. Notes.
+    /// A notebook. Requires level 10.
     Notes,
-    /// Level 12. Part of the bin: only [`crate::Export`] tells of such.
+    /// A hidden folder of recoverable items. Only [`crate::ExportRequest`] returns such folders.
+    /// Requires level 12.
     Bin,
 }
 
-/// One folder with its counters: what SELECT, STATUS and LIST need, without reading an item.
+/// A folder with its counters, which answer SELECT, STATUS and LIST without reading any item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folder {
-    /// Its id.
     pub id: FolderId,
-    /// Full name, Unicode, levels separated by `/`. `INBOX` is spelled so.
+    /// The full name in Unicode, with `/` as the hierarchy separator. `INBOX` is always in upper
+    /// case.
     pub name: String,
-    /// What it is for.
+    /// The special use.
     pub purpose: FolderUse,
-    /// Whether IMAP clients have subscribed to it.
+    /// Whether the folder is subscribed in IMAP.
     pub subscribed: bool,
-    /// UIDVALIDITY: from a counter of the mailbox, never from a clock. 0: there is no such folder, see [`Folder::is_there`].
+    /// The UIDVALIDITY, taken from a counter of the mailbox. It is 0 for a deleted folder; see
+    /// [`Folder::is_present`].
     pub uid_validity: u32,
-    /// The uid that the next item will get, at least.
+    /// The lower bound for the UID of the next item (UIDNEXT).
     pub uid_next: Uid,
-    /// Highest modification sequence of anything in it.
+    /// The highest modseq of any change in the folder.
     pub highest_modseq: ModSeq,
-    /// Number of items.
+    /// The number of items.
     pub exists: u32,
-    /// Number of items without \Seen.
+    /// The number of items without \Seen.
     pub unseen: u32,
-    /// Number of items with \Deleted.
+    /// The number of items with \Deleted.
     pub deleted: u32,
-    /// Sum of the sizes of its items in bytes.
+    /// The total size of the items in bytes.
     pub size: u64,
 }
 
 impl Folder {
-    /// Whether there is such a folder. Otherwise it was removed, and this is what is left of it: its subscription, which stays
-    /// (RFC 9051 §6.3.7), and what it was for. Only [`crate::Request::Folders`] tells of such.
+    /// Returns whether the folder exists. Otherwise this is a placeholder for a deleted folder,
+    /// which preserves its subscription (RFC 9051 §6.3.7) and special use. Only
+    /// [`crate::Request::Folders`] returns placeholders.
     pub fn is_there(&self) -> bool {
         self.uid_validity > 0
     }
 }
 
-/// Flags of an item. System flags as bits, keywords by name (compared without case, kept as first written).
+/// The flags of an item: system flags as bits and keywords by name. Keywords are compared
+/// case-insensitively and keep the case in which they were first set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flags {
-    /// Sum of the `Flags::SEEN`… constants.
+    /// A bit mask of `Flags::SEEN` and the other system flag constants.
     pub system: u8,
-    /// Keywords, sorted.
+    /// The keywords, sorted.
     pub keywords: Vec<String>,
 }
 
@@ -166,172 +176,169 @@ impl Flags {
     pub const DELETED: u8 = 8;
     /// \Draft
     pub const DRAFT: u8 = 16;
-    /// Most keywords on one item.
+    /// The maximum number of keywords on one item.
     pub const MAX_KEYWORDS: usize = 64;
-    /// Longest keyword in bytes.
+    /// The maximum length of a keyword.
     pub const MAX_KEYWORD: usize = 128;
 }
 
 /// How [`Request::SetFlags`] changes flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FlagChange {
-    /// Exactly these.
     Replace,
-    /// These too.
     Add,
-    /// Not these.
     Remove,
 }
 
-/// Which parts of items [`Request::Items`] returns. Body bytes are read with [`Request::Body`].
+/// Selects the optional data that [`Request::Items`] returns. The message itself is read with
+/// [`Request::Body`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parts {
-    /// Fill [`Item::structure`]: envelope and body structure, cached at append.
+    /// Whether to fill in [`Item::structure`].
     pub structure: bool,
 }
 
 /// One item of a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Item {
-    /// Its uid.
     pub uid: Uid,
-    /// When it last changed.
+    /// The modseq of the last change.
     pub modseq: ModSeq,
-    /// Its flags.
     pub flags: Flags,
     /// INTERNALDATE.
     pub received: Timestamp,
     /// Size in bytes (RFC822.SIZE).
     pub size: u32,
-    /// Its body.
     pub body: BodyHash,
-    /// Envelope and body structure, if asked for: [`Structure`] by postcard.
+    /// The envelope and body structure as a postcard-encoded [`MessageStructure`], if requested. It
+    /// is computed when the message is stored.
     pub structure: Option<Bytes>,
 }
 
-/// Where a message goes within this store.
+/// A recipient whose mailbox is in this store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalRecipient {
-    /// Into this mailbox's INBOX.
+    /// The mailbox whose INBOX receives the message.
     pub mailbox: MailboxId,
-    /// The envelope address it was accepted for, kept in the spool of a later forward and in traces.
+    /// The envelope address for which the message was accepted. It is used in the spool entry of a
+    /// later forward and in message tracking.
     pub address: String,
 }
 
-/// A folder of a mailbox that a message goes into; where there is none, it goes into INBOX.
+/// The folder into which a message is delivered. If the folder does not exist, the message is
+/// delivered to INBOX.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Place {
-    /// The first one with this use.
+    /// The first folder with this special use.
     Use(FolderUse),
-    /// This one.
     Folder(FolderId),
 }
 
-/// A copy of a message within a mailbox.
+/// One copy of a message to be delivered into a folder of a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placed {
-    /// Whose.
     pub recipient: LocalRecipient,
-    /// Where.
     pub place: Place,
-    /// Flags that it begins with.
+    /// The initial flags.
     pub flags: Flags,
 }
 
 impl Placed {
-    /// Without flags.
     pub fn plain(recipient: LocalRecipient, folder: FolderUse) -> Self {
         Self { recipient, place: Place::Use(folder), flags: Flags::default() }
     }
 }
 
-/// Where a message goes outside this store.
+/// A recipient outside this store, for whom the message is spooled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayRecipient {
-    /// Envelope address.
+    /// The envelope address.
     pub address: String,
-    /// ORCPT of DSN (RFC 3461 §4.2), if given.
+    /// The DSN parameter ORCPT (RFC 3461 §4.2), if given.
     pub original: Option<String>,
-    /// NOTIFY of DSN (RFC 3461 §4.1): bits 1 success, 2 failure, 4 delay; 0 never. Default 6.
+    /// The DSN parameter NOTIFY (RFC 3461 §4.1) as a bit mask: 1 is SUCCESS, 2 is FAILURE and 4 is
+    /// DELAY. 0 means NEVER, and the default is 6.
     pub notify: u8,
 }
 
-/// Envelope of a message in the spool.
+/// The envelope of a spooled message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// MAIL FROM; empty for the null sender.
+    /// The MAIL FROM address, which is empty for the null sender.
     pub sender: String,
-    /// ENVID of DSN.
+    /// The DSN parameter ENVID.
     pub envelope_id: Option<String>,
-    /// RET=FULL of DSN: return the whole message in a failure report.
+    /// The DSN parameter RET=FULL: a failure DSN includes the whole message.
     pub return_full: bool,
     /// BODY=8BITMIME was given.
     pub eight_bit: bool,
-    /// SMTPUTF8 is needed.
+    /// The message requires SMTPUTF8.
     pub utf8: bool,
 }
 
-/// State of one recipient of a spooled message.
+/// The delivery state of one recipient of a spooled message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpoolRecipient {
-    /// Where to.
     pub recipient: RelayRecipient,
-    /// Attempts so far.
+    /// The number of delivery attempts so far.
     pub attempts: u32,
-    /// Last temporary failure, as text for the administrator and for DSNs.
+    /// The last temporary failure, as text for the administrator and for DSNs.
     pub last_error: Option<String>,
     /// A delay DSN has been sent.
     pub delay_reported: bool,
 }
 
-/// A message that still has somewhere to go.
+/// A spooled message that has pending recipients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpoolEntry {
-    /// Its id.
     pub id: SpoolId,
-    /// When it was accepted.
+    /// The time at which the message was accepted.
     pub accepted: Timestamp,
-    /// Not to be tried before.
+    /// The earliest time of the next delivery attempt.
     pub due: Timestamp,
-    /// Envelope.
     pub envelope: Envelope,
-    /// Recipients that are neither delivered nor given up.
+    /// The recipients for whom delivery has neither succeeded nor failed permanently.
     pub recipients: Vec<SpoolRecipient>,
-    /// The message.
     pub body: BodyHash,
-    /// Its size in bytes.
+    /// The size of the message in bytes.
     pub size: u32,
-    /// Under which it is handed over to other stores, if it came with one.
+    /// The delivery id under which the message is passed to other stores, if it was accepted with
+    /// one.
     pub delivery: Option<DeliveryId>,
 }
 
 impl SpoolEntry {
-    /// Nobody puts an entry off for longer. One that is due later than that was put off by a clock that differs from ours.
+    /// The maximum time by which an entry is deferred. An entry that is due later than this was
+    /// deferred by a node whose clock differs from ours.
     pub const LONGEST_PAUSE: Duration = Duration::from_secs(5 * 3600);
 
-    /// Whether it may be tried now. One that nobody has put off yet always may, whatever the clock of the node said that
-    /// accepted it. One that is farther off than [`Self::LONGEST_PAUSE`] is not due by this: another node may be sending it.
+    /// Returns whether delivery may be attempted now. An entry that has never been deferred is
+    /// always due, regardless of the clock of the node that accepted it. An entry that is further
+    /// away than [`Self::MAX_RETRY_DELAY`] is not reported as due, because another node may be
+    /// sending it.
     pub fn is_due(&self, now: Timestamp) -> bool {
         self.due <= now || self.due == self.accepted
     }
 }
 
-/// Outcome of an attempt for one spooled recipient.
+/// The outcome of a delivery attempt for one spooled recipient.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SpoolOutcome {
-    /// The next hop took it, or it was given up: it leaves the spool.
+    /// The next hop accepted the message or delivery failed permanently. The recipient is removed
+    /// from the spool.
     Done,
-    /// To be tried again.
+    /// Delivery failed temporarily and will be retried.
     Deferred {
-        /// What the next hop said.
+        /// The response of the next hop.
         error: String,
-        /// A delay DSN goes out with this update.
+        /// A delay DSN is sent with this update.
         delay_reported: bool,
     },
 }
 
-/// A message to be stored together with a request. Up to [`crate::Store::INLINE_BODY`] bytes it travels inside
-/// the command; larger ones are staged beside the log first. The caller need not care which.
+/// A message that is stored with a request. Messages of up to [`crate::Store::INLINE_BODY`] bytes
+/// are embedded in the Raft command, and larger ones are first staged in the body log. The
+/// difference is invisible to the caller.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message(pub Bytes);
 
@@ -341,48 +348,45 @@ impl std::fmt::Debug for Message {
     }
 }
 
-/// What to find: a tree of criteria, bounded by [`Query::MAX_DEPTH`] and [`Query::MAX_NODES`].
+/// A tree of search criteria, bounded by [`Query::MAX_DEPTH`] and [`Query::MAX_NODES`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Query {
-    /// Everything.
     All,
-    /// All of these.
     And(Vec<Query>),
-    /// Any of these.
     Or(Vec<Query>),
-    /// Not this.
     Not(Box<Query>),
-    /// In this set.
+    /// The UID is in this set.
     Uids(UidSet),
-    /// With all of these system flags.
+    /// The item has all of these system flags.
     System(u8),
-    /// With this keyword.
+    /// The item has this keyword.
     Keyword(String),
-    /// Larger than so many bytes.
+    /// The size in bytes is greater than this.
     Larger(u32),
-    /// Smaller than so many bytes.
+    /// The size in bytes is less than this.
     Smaller(u32),
-    /// Received (INTERNALDATE, UTC day) at or after.
+    /// The INTERNALDATE (UTC day) is at or after this time.
     ReceivedSince(Timestamp),
-    /// Received before.
+    /// The INTERNALDATE is before this time.
     ReceivedBefore(Timestamp),
-    /// Date header at or after, by the clock of whoever wrote it.
+    /// The Date header, in the sender's local time, is at or after this time.
     SentSince(Timestamp),
-    /// Date header before, likewise.
+    /// The Date header, in the sender's local time, is before this time.
     SentBefore(Timestamp),
-    /// Changed at or after this modseq.
+    /// The item was changed at or after this modseq.
     ModSeq(ModSeq),
-    /// This header field (lower case) contains the text, without case. Empty text: the field exists.
+    /// The header field with this lower-case name contains the text, ignoring case. An empty text
+    /// matches if the field exists.
     Header(String, String),
-    /// The decoded text of the message contains this, without case.
+    /// The decoded body contains this text, ignoring case.
     Body(String),
-    /// Header or body contains this, without case.
+    /// The header or the body contains this text, ignoring case.
     Text(String),
 }
 
 impl Query {
-    /// Deepest nesting.
+    /// The maximum nesting depth.
     pub const MAX_DEPTH: usize = 100;
-    /// Most criteria in one query.
+    /// The maximum number of criteria in one query.
     pub const MAX_NODES: usize = 8192;
 }

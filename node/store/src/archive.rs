@@ -1,8 +1,10 @@
-//! The archive as stores have it. See `docs/decisions/0026-archive-in-volumes.md`.
+//! The mail archive as it is held in stores. See `docs/decisions/0026-archive-in-volumes.md`.
 //!
-//! A **volume** is a mailbox that belongs to nobody, with the mail that one store accepted in one month. Each message has a **record**,
-//! which names the record before it by its hash. Both are items, with the number of the record as their uid: so bodies, full text and backups
-//! need nothing of their own for the archive. No request but those here changes a volume.
+//! A **volume** is a mailbox without an owner that holds the mail accepted by one store in one
+//! month. Each message has a **record**, which contains the hash of the previous record. Messages
+//! and records are both items whose UID is the record number, so body storage, the full-text index
+//! and backups need no special handling for the archive. Only the requests in this module modify a
+//! volume.
 
 mod filing;
 mod record;
@@ -21,21 +23,21 @@ pub(crate) use filing::Intake;
 pub use filing::{Addressed, Arriving, Filing, Provenance, Reached};
 pub use record::{Direction, Entry, Gap, Party, Recipient, Record, Recorded, Sought};
 
-/// Level of the cluster from which on there is an archive.
+/// The minimum cluster level for the archive.
 pub const ARCHIVE_LEVEL: u32 = 12;
-/// The folders of a volume.
+/// The names of the two folders of a volume.
 pub(crate) const MESSAGES: &str = "INBOX";
 pub(crate) const RECORDS: &str = "Records";
-/// What the id of a volume begins with. No account has such an id.
+/// The prefix of every volume id. No account id has this prefix.
 const MARK: &[u8; 7] = b"archive";
 
 impl MailboxId {
-    /// Whether it is a volume of the archive.
+    /// Returns whether this id identifies an archive volume.
     pub fn is_archive(self) -> bool {
         self.0.as_bytes().starts_with(MARK)
     }
 
-    /// The id of a volume.
+    /// Builds the id of a volume.
     pub(crate) fn volume(month: Month, unique: &[u8; 32]) -> Self {
         let parts = MARK.iter().copied().chain(month.0.to_be_bytes()).chain(*unique);
         let mut id = [0; 16];
@@ -43,13 +45,14 @@ impl MailboxId {
         Self(Uuid::from_bytes(id))
     }
 
-    /// The month of a volume. Where clocks differ it has some mail of the month before.
+    /// Returns the month of a volume. With clock skew, a volume may hold some mail of the previous
+    /// month.
     pub fn month(self) -> Month {
         let id = self.0.as_bytes();
         Month(u16::from_be_bytes([id[7], id[8]]))
     }
 
-    /// What the first record of a volume names as the one before it.
+    /// Returns the value that the first record of a volume uses as the hash of its predecessor.
     pub fn first_link(self) -> BodyHash {
         BodyHash(*blake3::hash(self.0.as_bytes()).as_bytes())
     }
@@ -60,9 +63,9 @@ impl MailboxId {
 pub struct Month(pub u16);
 
 impl Month {
-    /// The one that a time is in.
+    /// Returns the month that contains `at`.
     pub fn of(at: Timestamp) -> Self {
-        // years that begin in March have the leap day at their end; 400 of them have 146,097 days
+        // Years are counted from March, which puts the leap day last. 400 years have 146,097 days.
         let days = at.0 / 86_400_000 + 719_468;
         let (era, day) = (days / 146_097, days % 146_097);
         let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
@@ -78,121 +81,120 @@ impl std::fmt::Display for Month {
     }
 }
 
-/// A volume in a store.
+/// An archive volume in a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
-    /// Which.
     pub id: MailboxId,
-    /// Where it is: [`Stores::store_of`] does not know.
+    /// The store that holds the volume. [`Stores::store_of`] cannot locate volumes.
     pub store: GroupId,
-    /// The folder of its messages.
+    /// The folder that holds the messages.
     pub folder: FolderId,
-    /// Messages in it.
+    /// The number of messages.
     pub messages: u32,
-    /// Sum of their sizes in bytes.
+    /// The total size of the messages in bytes.
     pub bytes: u64,
-    /// Number of its last record; 0: none.
+    /// The number of the last record, or 0 if there is none.
     pub last: Uid,
-    /// Of its last change.
+    /// The modseq of the last change.
     pub modseq: ModSeq,
-    /// New mail goes into it.
+    /// Whether new mail is added to this volume.
     pub is_open: bool,
 }
 
-/// A record as it is stored. Nothing of it is checked.
+/// An archive record as it is stored, without any verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveRow {
-    /// Its number in the volume.
+    /// The record number within the volume.
     pub number: Uid,
-    /// When it was made.
+    /// The time at which the record was created.
     pub at: Timestamp,
-    /// The name of its bytes.
+    /// The hash of the encoded record.
     pub link: BodyHash,
-    /// `None`: they are had by [`Request::Body`].
+    /// The encoded record. If it is `None`, it must be fetched with [`Request::Body`].
     pub bytes: Option<Bytes>,
-    /// The message with the same number.
+    /// The hash of the message with the same number.
     pub message: Option<BodyHash>,
 }
 
-/// What [`Request::Archive`] asks.
+/// The operations of [`Request::Archive`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ArchiveQuestion {
-    /// → [`ArchiveAnswer::Volumes`].
+    /// Lists the volumes. Returns [`ArchiveResponse::Volumes`].
     Volumes,
-    /// Some records → [`ArchiveAnswer::Rows`].
+    /// Reads a page of records. Returns [`ArchiveResponse::Rows`].
     Rows {
-        /// Where.
         volume: MailboxId,
-        /// Among these.
+        /// The record numbers to examine.
         numbers: UidSet,
-        /// The oldest first.
+        /// Whether the oldest record comes first.
         ascending: bool,
-        /// Only those that may match.
+        /// Omits records that are known not to match.
         sought: Option<Box<Sought>>,
-        /// At most so many, and no more than [`Request::MAX_ITEMS`].
+        /// The maximum number of records, capped at [`Request::MAX_ITEMS`].
         limit: u32,
     },
 }
 
-/// What [`Request::ChangeArchive`] does → [`Response::Done`].
+/// The operations of [`Request::ChangeArchive`]. Each returns [`Response::Done`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ArchiveChange {
-    /// Erases messages with their records, and adds a record that says so. [`crate::Refusal::Changed`] unless all of them are there.
+    /// Erases messages with their records and appends a record of the erasure. Refused with
+    /// [`crate::Refusal::PreconditionFailed`] unless all of them exist.
     Erase {
-        /// Where.
         volume: MailboxId,
-        /// At most [`Request::MAX_ITEMS`].
+        /// The record numbers, at most [`Request::MAX_ITEMS`].
         numbers: Vec<Uid>,
-        /// What they were in the chain.
+        /// The gaps that the erasure leaves in the hash chain.
         gaps: Vec<Gap>,
     },
-    /// Adds a record [`Recorded::Sealed`] to a volume.
+    /// Appends a [`RecordContent::Sealed`] record to a volume.
     Seal(MailboxId),
-    /// The next message begins a new volume.
+    /// Closes the open volume, so that the next message starts a new one.
     Close,
-    /// Takes the next part of a volume from another store. What is here already is passed over.
+    /// Imports the next chunk of a volume from another store. Records that are already present are
+    /// skipped.
     Take {
-        /// Which.
         volume: MailboxId,
-        /// [`Volume::modseq`] there.
+        /// The [`Volume::modseq`] in the source store.
         modseq: ModSeq,
-        /// Ascending: number, time, and whether there is a message.
+        /// For each record in ascending order: its number, its time and whether it has a message.
         rows: Vec<(Uid, Timestamp, bool)>,
-        /// For each of them the record, and then the message.
+        /// For each row, the record followed by its message, if any.
         bodies: Vec<Message>,
     },
-    /// Gives up a volume that another store has. [`crate::Refusal::Changed`] if it is open or goes on behind `last`.
+    /// Removes a volume that has been copied to another store. Refused with
+    /// [`crate::Refusal::PreconditionFailed`] if the volume is open or has records after `last`.
     Leave {
-        /// Which.
         volume: MailboxId,
         /// The last record that the other store has.
         last: Uid,
     },
 }
 
-/// Answers to [`ArchiveQuestion`].
+/// The response to an [`ArchiveQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArchiveAnswer {
-    /// By id. They do not know their store.
+    /// The volumes, sorted by id. Their `store` field is not filled in.
     Volumes(Vec<Volume>),
-    /// Records.
     Rows {
-        /// In the order that was asked for; there may be none, and more behind them.
+        /// The records in the requested order. The list may be empty even if more records follow.
         rows: Vec<ArchiveRow>,
-        /// Numbers that were not looked at.
+        /// The record numbers that have not been examined yet.
         rest: UidSet,
     },
 }
 
 impl Stores {
-    /// The volumes in all stores, the oldest month first. Every store has to answer, but those that are lost for good.
+    /// Returns the volumes of all stores, oldest month first. Fails unless every store responds,
+    /// except for stores that are permanently lost.
     pub async fn volumes(&self) -> Result<Vec<Volume>, StoreError> {
         let mut all = self.copies_of_volumes().await?;
         all.dedup_by_key(|volume| volume.id);
         Ok(all)
     }
 
-    /// [`Stores::volumes`] with those that are on their way to another store twice, the more complete copy first.
+    /// Like [`Stores::volumes`], but lists both copies of a volume that is being moved to another
+    /// store, the more complete copy first.
     pub async fn copies_of_volumes(&self) -> Result<Vec<Volume>, StoreError> {
         if self.level() < ARCHIVE_LEVEL {
             return Ok(Vec::new());

@@ -1,4 +1,4 @@
-//! Flags of many items at once, and what SORT and THREAD ask for.
+//! Types for bulk flag fetches and for the SORT and THREAD commands.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,24 +7,23 @@ use crate::{ModSeq, Uid};
 /// The flags of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkedItem {
-    /// Its uid.
     pub uid: Uid,
-    /// Place of its keywords in the list that comes along.
+    /// The index of the item's keywords in the table that accompanies the response.
     pub words: u32,
-    /// When it last changed.
+    /// The modseq of the last change.
     pub modseq: ModSeq,
-    /// Sum of the `Flags::SEEN`… constants.
+    /// A bit mask of `Flags::SEEN` and the other system flag constants.
     pub system: u8,
 }
 
-/// What to sort by (RFC 5256 §3, RFC 5957). Texts are compared without case.
+/// A sort criterion (RFC 5256 §3, RFC 5957). Strings are compared case-insensitively.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SortBy {
-    /// INTERNALDATE with its time.
+    /// The INTERNALDATE, including the time of day.
     Arrival,
     /// Local part of the first Cc address.
     Cc,
-    /// Date field in UTC; INTERNALDATE where there is none.
+    /// The Date header in UTC, or the INTERNALDATE if the header is missing.
     Date,
     /// Local part of the first From address.
     From,
@@ -34,26 +33,25 @@ pub enum SortBy {
     Subject,
     /// Local part of the first To address.
     To,
-    /// Name in From, or else the address.
+    /// The display name in From, or else the address.
     DisplayFrom,
-    /// Name in To, or else the address.
+    /// The display name in To, or else the address.
     DisplayTo,
 }
 
-/// One criterion of an order.
+/// A sort criterion with its direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SortKey {
-    /// By what.
     pub by: SortBy,
-    /// The largest first.
+    /// Sorts in descending order.
     pub reverse: bool,
 }
 
-/// How conversations are found (RFC 5256 §3).
+/// A threading algorithm (RFC 5256 §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Threading {
-    /// By subject alone.
+    /// Groups messages by base subject only.
     OrderedSubject,
-    /// By what messages say that they answer, then by subject.
+    /// Groups messages by References and In-Reply-To, then by base subject.
     References,
 }

@@ -1,5 +1,5 @@
-//! The bin: what was deleted stays in its mailbox for a while, where no protocol sees it and no quota counts it.
-//! See `docs/decisions/0025-the-bin-is-hidden-folders.md`.
+//! Recoverable items: deleted items stay in their mailbox for a retention period, hidden from all
+//! protocols and exempt from the quota. See `docs/decisions/0025-the-bin-is-hidden-folders.md`.
 
 use std::{fmt, str::FromStr};
 
@@ -11,27 +11,29 @@ use crate::{
     Request, StoreError, Summary, TrailPage, TrailQuestion, Uid, UidSet,
 };
 
-/// Milliseconds of a day.
 pub(crate) const DAY: u64 = 24 * 3600 * 1000;
 
-/// What the directory says about the bin of a mailbox.
+/// The retention settings for the recoverable items of a mailbox, as configured in the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Keep {
-    /// For how long it keeps things; 0: not at all.
+    /// The retention period. 0 disables retention.
     pub days: u32,
-    /// A hold covers the mailbox: everything goes into the bin, and nothing is erased there.
+    /// The mailbox is on hold: every deleted item is retained and nothing is purged.
     pub held: bool,
 }
 
 impl Keep {
-    /// Most items in a bin. Beyond any of the bounds the oldest ones go before their time.
+    /// The maximum number of recoverable items. When any limit is exceeded, the oldest items are
+    /// purged early.
     pub const MAX_ITEMS: u64 = 1_000_000;
-    /// Most deleted folders in a bin; every 500 deletions from one folder count as one, too.
+    /// The maximum number of recovery folders. Each deleted folder takes one, and so do every 500
+    /// deletions from one folder.
     pub const MAX_FOLDERS: u64 = 10_000;
-    /// Under a hold the bounds are so many times as high, and beyond them nothing can be deleted.
+    /// The factor by which a hold raises the limits. Beyond the raised limits, deletions are
+    /// refused.
     pub const HELD: u64 = 10;
 
-    /// Most bytes in the bin of a mailbox with this quota.
+    /// Returns the maximum total size of the recoverable items in a mailbox with this quota.
     pub fn max_bytes(quota: Quota) -> u64 {
         const LEAST: u64 = if cfg!(test) { 1000 } else { 1 << 30 };
         quota.bytes.map_or(50 << 30, |bytes| bytes.saturating_mul(2).max(LEAST))
@@ -41,13 +43,14 @@ impl Keep {
         self.days > 0 || self.held
     }
 
-    /// What was deleted up to then has had its time.
+    /// Returns the time up to which deleted items have expired, or `None` if the mailbox is on
+    /// hold.
     pub(crate) fn over(self, now: Timestamp) -> Option<Timestamp> {
         (!self.held).then(|| Timestamp(now.0.saturating_sub(u64::from(self.days) * DAY)))
     }
 }
 
-/// An item in a bin; written `12-345`. Stays when the mailbox moves.
+/// Identifies a recoverable item, written as `12-345`. The id survives a mailbox move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct BinId {
     pub(crate) sack: FolderId,
@@ -69,151 +72,144 @@ impl FromStr for BinId {
     }
 }
 
-/// Which items of a bin: those of which all of this is true.
+/// Selects the recoverable items that meet all of these conditions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pick {
-    /// These, [`Pick::MAX`] at most, replaced ones too. What is not in the bin is passed over.
+    /// Selects these items, including replaced ones. At most [`RecoverableFilter::MAX_ITEMS`] may
+    /// be given, and unknown ids are skipped.
     pub items: Option<Vec<BinId>>,
-    /// From the folder of this name or title, or from a deleted one below it.
+    /// Selects items from the folder with this name or title, and from its deleted subfolders.
     pub folder: Option<String>,
-    /// Deleted then or later.
+    /// Selects items deleted at or after this time.
     pub since: Option<Timestamp>,
-    /// Also drafts that a newer one has replaced, and objects that are in another folder now.
+    /// Includes drafts that a newer version replaced, and objects that are now in another folder.
     pub replaced: bool,
 }
 
 impl Pick {
-    /// Most items that are named, or listed, at once.
+    /// The maximum number of items that one request selects by id or lists.
     pub const MAX: usize = 1000;
 }
 
-/// The folder that something was deleted from.
+/// The folder from which an item was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// Its full name, for [`Pick::folder`]: the present one, or the last one.
+    /// The current or last full name, for use in [`RecoverableFilter::folder`].
     pub name: String,
-    /// What people call it: of a folder of mail the same.
+    /// The display name. For a mail folder it equals `name`.
     pub title: String,
-    /// What it is for.
+    /// The special use.
     pub purpose: FolderUse,
-    /// It was deleted itself.
+    /// The folder itself has been deleted.
     pub is_gone: bool,
 }
 
-/// An item in a bin.
+/// A deleted item that can be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binned {
-    /// Its id.
     pub id: BinId,
-    /// Where it was.
     pub from: Origin,
-    /// When it was deleted.
+    /// The time of the deletion.
     pub deleted: Timestamp,
-    /// By whom: [`crate::Actor::name`].
+    /// The [`crate::Actor::name`] of the actor who deleted the item.
     pub by: String,
-    /// See [`Pick::replaced`].
+    /// See [`RecoverableFilter::include_replaced`].
     pub is_replaced: bool,
-    /// The flags that it comes back with.
+    /// The flags that the item has after recovery.
     pub flags: Flags,
     /// INTERNALDATE.
     pub received: Timestamp,
     /// Size in bytes.
     pub size: u32,
-    /// Its bytes.
     pub body: BodyHash,
-    /// Of a message; empty for an object.
+    /// The summary of a message. It is empty for an object.
     pub summary: Summary,
 }
 
-/// What a bin has of one folder, without what was replaced.
+/// The totals of the recoverable items from one folder, excluding replaced items.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BinFolder {
-    /// The folder.
     pub from: Origin,
-    /// Number of items.
     pub items: u64,
-    /// Sum of their sizes in bytes.
+    /// The total size of the items in bytes.
     pub bytes: u64,
-    /// When something was deleted last.
+    /// The time of the most recent deletion.
     pub deleted: Timestamp,
 }
 
-/// A page of a bin, what was deleted last first.
+/// A page of recoverable items, most recently deleted first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BinPage {
-    /// The items. A search may give few or none and still go on.
+    /// The items. A search may return few or none even if more pages follow.
     pub items: Vec<Binned>,
-    /// There may be more behind this place.
+    /// The cursor for the next page, if there may be one.
     pub next: Option<(Timestamp, BinId)>,
 }
 
-/// What [`Request::Bin`] asks.
+/// The operations of [`Request::Recoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum BinQuestion {
-    /// → [`BinAnswer::Items`].
+    /// Lists recoverable items. Returns [`RecoverableResponse::Items`].
     Items {
-        /// Which.
         pick: Pick,
-        /// Only those with this in subject, sender or Message-ID, or anywhere in a small object.
+        /// Restricts the list to items with this text in the subject, sender or Message-ID, or
+        /// anywhere in a small object.
         text: String,
-        /// [`BinPage::next`].
+        /// The [`RecoverablePage::next`] of the previous page.
         after: Option<(Timestamp, BinId)>,
-        /// At most so many, up to [`Pick::MAX`].
+        /// The page size, capped at [`RecoverableFilter::MAX_ITEMS`].
         limit: u32,
     },
-    /// → [`BinAnswer::Folders`].
+    /// Lists the folders that have recoverable items. Returns [`RecoverableResponse::Folders`].
     Folders,
-    /// → [`BinAnswer::Trail`].
+    /// Reads the audit log. Returns [`RecoverableResponse::AuditLog`].
     Trail(TrailQuestion),
-    /// Items that are known to have been in a folder of mail since then → [`BinAnswer::Entered`].
-    EnteredBefore {
-        /// Where.
-        folder: FolderId,
-        /// Since when.
-        before: Timestamp,
-    },
+    /// Finds the items that are known to have been in a mail folder since `before`. Returns
+    /// [`RecoverableResponse::AgedItems`].
+    EnteredBefore { folder: FolderId, before: Timestamp },
 }
 
-/// What [`Request::ChangeBin`] does.
+/// The operations of [`Request::ChangeRecoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum BinChange {
-    /// Takes a portion out of the bin and puts it back → [`BinAnswer::Taken`].
+    /// Recovers a batch of items. Returns [`RecoverableResponse::Processed`].
     Recover {
-        /// Which.
         pick: Pick,
-        /// Not where they were: messages into the folder of this name, which is made if need be; objects into the folder of
-        /// their kind with this title, if there is one.
+        /// An alternative destination. Messages go to the folder with this name, which is created
+        /// if necessary. Objects go to the folder of their kind with this title, if one exists.
         to: Option<String>,
     },
-    /// Erases a portion → [`BinAnswer::Taken`].
+    /// Purges a batch of items. Returns [`RecoverableResponse::Processed`].
     Erase(Pick),
-    /// Erases a portion of what has had its time, of the trail too → [`crate::Response::More`].
+    /// Purges a batch of expired items and audit records. Returns [`crate::Response::More`].
     Expire,
-    /// Notes that all items of these folders are in them by now; none: of all folders.
+    /// Records that all current items of these folders have arrived by now. An empty list selects
+    /// all folders.
     NoteEntries(Vec<FolderId>),
-    /// Removes a folder of mail; [`Refusal::FolderInUse`] unless it is empty.
+    /// Deletes a mail folder. Refused with [`Refusal::FolderInUse`] unless the folder is empty.
     RemoveEmpty(FolderId),
 }
 
-/// What has left a bin.
+/// The result of recovering or purging items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taken {
-    /// Number of items.
+    /// The number of items recovered or purged.
     pub items: u64,
-    /// Titles of the folders that they went to, the first [`Taken::NAMED`].
+    /// The titles of the first [`RecoveryResult::MAX_FOLDERS`] destination folders.
     pub folders: Vec<String>,
-    /// Objects that stay in the bin, as their folder has another one with their UID by now.
+    /// The number of objects that were not recovered because their folder now has another object
+    /// with the same UID.
     pub in_the_way: u64,
-    /// The rest stays in the bin: the mailbox is full.
+    /// The remaining items were not recovered because the mailbox is over quota.
     pub is_full: bool,
-    /// Nothing is erased: a hold covers the mailbox.
+    /// Nothing was purged because the mailbox is on hold.
     pub is_held: bool,
-    /// Ask again.
+    /// More items remain, so the caller must repeat the request.
     pub more: bool,
 }
 
 impl Taken {
-    /// Most folders that are named.
+    /// The maximum number of folders that a result lists.
     pub const NAMED: usize = 20;
 
     pub(crate) fn went_to(&mut self, title: String) {
@@ -223,49 +219,42 @@ impl Taken {
     }
 }
 
-/// Items that have been in a folder for some time.
+/// The items that arrived in a folder before a given time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entered {
-    /// Which.
     pub uids: UidSet,
-    /// Sum of their sizes in bytes.
+    /// The total size of the items in bytes.
     pub bytes: u64,
 }
 
-/// Answers about a bin.
+/// The response to a request about recoverable items or the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BinAnswer {
-    /// Items.
     Items(BinPage),
-    /// Folders by name.
+    /// The folders, sorted by name.
     Folders(Vec<BinFolder>),
-    /// Who moved or deleted.
     Trail(TrailPage),
-    /// Old items.
     Entered(Entered),
-    /// What has left.
     Taken(Taken),
 }
 
-/// Why there is no answer about a bin.
+/// An error from an operation on recoverable items or the audit log.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum BinError {
-    /// The level of the cluster is below [`Request::BIN_LEVEL`].
+    /// The cluster level is below [`Request::RECOVERABLE_ITEMS_LEVEL`].
     #[error("there is no bin until all nodes run a release that knows it: update them")]
     TooEarly,
-    /// See there.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// See there.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl Request {
-    /// Level of the cluster from which on there are a bin and a trail.
+    /// The minimum cluster level for recoverable items and the audit log.
     pub const BIN_LEVEL: u32 = 12;
 
-    /// The request itself, without what is wrapped around it.
+    /// Returns the innermost request, without the audit and archive wrappers.
     pub fn inner(&self) -> &Self {
         match self {
             Self::Act { request, .. } | Self::Archived { request, .. } => request.inner(),
@@ -280,7 +269,7 @@ impl Request {
         }
     }
 
-    /// Whether it may put something into the bin.
+    /// Returns whether the request may create recoverable items.
     pub(crate) fn deletes(&self) -> bool {
         match self {
             Self::Expunge { .. } | Self::Remove { .. } | Self::DiscardFolder { .. } => true,
@@ -298,7 +287,7 @@ impl Request {
         }
     }
 
-    /// Whether it matters who asks for it, and what the bin keeps.
+    /// Returns whether the request needs the actor and the retention settings.
     pub fn is_act(&self) -> bool {
         let moves = |edit: &crate::Edit| matches!(edit, crate::Edit::Update { to: Some(_), .. });
         self.deletes()

@@ -1,8 +1,10 @@
-//! Bodies above [`crate::Store::INLINE_BODY`] bytes, in append-only files beside the log.
+//! The body log, which stores bodies larger than [`crate::Store::INLINE_BODY`] bytes in append-only
+//! files outside the Raft log.
 //!
-//! One writer thread appends and syncs once for all that wait. A body is found by its hash through an
-//! index in memory, which is built from the headers when the log is opened. What the state machine
-//! does never depends on this log: a body that is missing here is missing on this node only.
+//! A single writer thread appends the pending bodies and syncs once for the whole batch. An
+//! in-memory index maps hashes to locations and is rebuilt from the record headers when the log is
+//! opened. The state machine never depends on the body log, so a body that is missing here is
+//! missing on this node only.
 
 mod collect;
 pub(crate) mod fuzz;
@@ -35,25 +37,26 @@ use crate::BodyHash;
 use record::{HEADER, Header, Mark, OLD_MARK};
 use writer::{Job, Queue};
 
-/// Bytes of a file.
+/// The size in bytes at which the log rolls over to a new file.
 const FILE_SIZE: u64 = 256 << 20;
-/// How names of files end.
+/// The file name suffix.
 const SUFFIX: &str = ".v2.bodies";
-/// The same for files of programs whose records have no secret mark. They are read, and nothing is added to them.
+/// The file name suffix of older releases, whose records have no secret marker. These files are
+/// read but never appended to.
 const OLD_SUFFIX: &str = ".bodies";
-/// Folder of the log within the store's folder.
+/// The name of the body log's directory within the store's directory.
 const FOLDER: &str = "bodies";
 
-/// Why the body log cannot do something.
+/// An error from the body log.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum BodyLogError {
-    /// A file is not what was written. The text says where.
+    /// A file is corrupt. The text gives the location.
     #[error("body log: {0}")]
     Damaged(String),
     /// Reading or writing failed.
     #[error("body log: {0}")]
     Storage(String),
-    /// There is no such body.
+    /// The body is not in the log.
     #[error("body log: no body {0:?}")]
     Missing(BodyHash),
 }
@@ -73,13 +76,13 @@ impl From<BodyLogError> for MachineError {
     }
 }
 
-/// Where a body lies.
+/// The location of a body in the log.
 #[derive(Clone, Copy, Debug)]
 struct Location {
     file: u32,
     offset: u64,
     length: u32,
-    /// It was found damaged: the next one to store it writes it anew.
+    /// The body was found to be corrupt, so the next write of the same body stores a new copy.
     damaged: bool,
 }
 
@@ -96,7 +99,8 @@ struct LogFile {
 struct Index {
     bodies: HashMap<BodyHash, Location>,
     files: BTreeMap<u32, LogFile>,
-    /// When a body was last staged, by the monotonic clock: the grace before it may be collected.
+    /// The monotonic time at which each body was last staged, which starts its garbage collection
+    /// grace period.
     touched: HashMap<BodyHash, Duration>,
 }
 
@@ -105,10 +109,10 @@ struct Shared {
     folder: PathBuf,
     secret: Secret,
     index: RwLock<Index>,
-    /// A sync failed: nothing that is written from then on can be trusted to be there.
+    /// A sync has failed, so no later write can be trusted to be durable.
     failed: AtomicBool,
     opened: Duration,
-    /// A new file is begun when the present one has this many bytes.
+    /// The size in bytes at which the log rolls over to a new file.
     file_size: AtomicU64,
 }
 
@@ -120,7 +124,8 @@ pub(crate) struct BodyLog {
 }
 
 impl BodyLog {
-    /// Opens the log in the store's `folder`: cuts a torn tail, refuses damage before it.
+    /// Opens the log in the store's directory. A torn tail is truncated, and corruption before the
+    /// tail is an error.
     pub(crate) fn open(env: Environment, folder: &Path) -> Result<Self, BodyLogError> {
         let folder = folder.join(FOLDER);
         env.disk.create_dir_all(&folder)?;
@@ -139,7 +144,7 @@ impl BodyLog {
         Ok(Self { shared, queue })
     }
 
-    /// Returns when the body is on disk.
+    /// Stores a body and returns when it is durable.
     pub(crate) async fn put(
         &self,
         hash: BodyHash,
@@ -155,12 +160,13 @@ impl BodyLog {
         result.await.map_err(|_| stopped())?
     }
 
-    /// The body, verified by its hash. Blocks.
+    /// Reads a body and verifies its hash. This function blocks.
     pub(crate) fn get(&self, hash: BodyHash) -> Result<Bytes, BodyLogError> {
         self.shared.get(hash)
     }
 
-    /// At most so many bytes from the beginning of a body, without a look at its hash. Blocks.
+    /// Reads up to `max` bytes from the start of a body without verifying its hash. This function
+    /// blocks.
     pub(crate) fn beginning(&self, hash: BodyHash, most: usize) -> Result<Bytes, BodyLogError> {
         let (file, location) = self.shared.locate(hash)?;
         let mut bytes = vec![0; most.min(location.length as usize)];
@@ -169,30 +175,30 @@ impl BodyLog {
         Ok(bytes.into())
     }
 
-    /// Hashes of all bodies.
+    /// Returns the hashes of all bodies.
     pub(crate) fn hashes(&self) -> Vec<BodyHash> {
         self.shared.index.read().bodies.keys().copied().collect()
     }
 
-    /// Whether a sound body is there, as far as is known.
+    /// Returns whether the body is stored and is not known to be corrupt.
     pub(crate) fn has(&self, hash: &BodyHash) -> bool {
         self.shared.index.read().bodies.get(hash).is_some_and(|location| !location.damaged)
     }
 
-    /// Stores a body from a test without a runtime.
+    /// Stores a body without an async runtime, for tests.
     #[cfg(test)]
     pub(crate) fn stage(&self, hash: BodyHash, body: Bytes) -> Result<(), BodyLogError> {
         self.shared.touch(&hash);
         self.put_blocking(Job { hash, body, staged: Timestamp(1), done: None })
     }
 
-    /// Every body that is stored from now on begins a file.
+    /// Makes every subsequent write start a new file.
     #[cfg(test)]
     fn begin_file(&self) {
         self.shared.file_size.store(0, Ordering::Relaxed);
     }
 
-    /// [`BodyLog::put`] for a thread that may block.
+    /// The blocking variant of [`BodyLog::put`].
     fn put_blocking(&self, mut job: Job) -> Result<(), BodyLogError> {
         let (done, result) = oneshot::channel();
         job.done = Some(done);
@@ -202,7 +208,8 @@ impl BodyLog {
 }
 
 impl Shared {
-    /// Whether a sound body of this hash is there; it will not be collected for a while.
+    /// Restarts the garbage collection grace period of a body, and returns whether an intact copy
+    /// is stored.
     fn touch(&self, hash: &BodyHash) -> bool {
         let mut index = self.index.write();
         let there = index.bodies.get(hash).is_some_and(|location| !location.damaged);
@@ -247,12 +254,12 @@ fn stopped() -> BodyLogError {
     BodyLogError::Storage("the writer has stopped".into())
 }
 
-/// Name of a file by its number.
+/// Returns the path of the file with this number.
 fn path_of(folder: &Path, number: u32) -> PathBuf {
     folder.join(format!("{number:08}{SUFFIX}"))
 }
 
-/// Number of a file, and whether an older program wrote it.
+/// Returns the number of a file and whether it has the legacy format.
 fn number_of(path: &Path) -> Option<(u32, bool)> {
     let name = path.file_name()?.to_str()?;
     let (number, old) = match name.strip_suffix(SUFFIX) {
@@ -269,8 +276,8 @@ fn secret_of(env: &Environment, folder: &Path, used: bool) -> Result<Secret, Bod
     })
 }
 
-/// Reads the headers of all files. What is in the index is on disk when this returns: a process that was killed may have written
-/// it and not synced.
+/// Builds the index from the record headers of all files. Every indexed body is durable on return,
+/// even if a killed process wrote it without syncing.
 fn load(env: &Environment, folder: &Path) -> Result<(Secret, Index), BodyLogError> {
     let mut index = Index::default();
     let with_number = |path: PathBuf| number_of(&path).map(|(number, old)| (number, old, path));

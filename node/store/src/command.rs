@@ -1,4 +1,4 @@
-//! What travels through the log: a changing call, with what its messages were found to be.
+//! The commands in a store's Raft log: a write call with the metadata of its messages.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -6,56 +6,52 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BodyHash, Call, Response};
 
-/// First byte of an encoded command.
+/// The first byte of an encoded command.
 pub(crate) const VERSION: u8 = 1;
 
-/// A changing call as it is agreed on.
+/// A write call as it is replicated.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Command {
-    /// The call; its messages are empty.
+    /// The call, with its messages emptied.
     pub call: Call,
-    /// Its messages, in order.
+    /// The messages of the call, in order.
     pub bodies: Vec<NewBody>,
 }
 
-/// A message of a command. Found out by the proposer, so that every replica has the same.
+/// A message in a command. The proposer computes the metadata, so that it is identical on every
+/// replica.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NewBody {
-    /// Its name.
     pub hash: BodyHash,
-    /// Its length in bytes.
+    /// The size in bytes.
     pub size: u32,
-    /// Date header, seconds since the Unix epoch.
+    /// The Date header in seconds since the Unix epoch.
     pub sent: Option<i64>,
-    /// [`crate::Structure`] by postcard.
+    /// The postcard-encoded [`crate::MessageStructure`].
     pub structure: Bytes,
     /// The message itself, unless it is in the body log.
     pub inline: Option<Bytes>,
 }
 
-/// Why bytes are not a command.
+/// An error from decoding a command.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DecodeError {
-    /// No bytes.
     #[error("empty command")]
     Empty,
-    /// Made by a program that this one does not know.
+    /// The command was written by an incompatible release.
     #[error("command of unknown version {0}")]
     Version(u8),
-    /// Not what the version says.
     #[error("command cannot be read: {0}")]
     Malformed(String),
 }
 
 impl Command {
-    /// For the log.
     pub(crate) fn encode(&self) -> Result<Bytes, DecodeError> {
         postcard::to_extend(self, vec![VERSION])
             .map(Bytes::from)
             .map_err(|error| DecodeError::Malformed(error.to_string()))
     }
 
-    /// From the log.
     pub(crate) fn decode(data: &[u8]) -> Result<Self, DecodeError> {
         let (version, rest) = data.split_first().ok_or(DecodeError::Empty)?;
         if *version != VERSION {
@@ -69,17 +65,17 @@ impl Command {
     }
 }
 
-/// When a command in the log of a store was made; `None` if it comes from another version.
+/// Returns the time at which a command in a store's log was created, or `None` if this release
+/// cannot decode it.
 pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
     Command::decode(command).ok().map(|command| command.call.at)
 }
 
-/// An answer as the state machine gives and remembers it.
+/// Encodes a response as the state machine returns and caches it.
 pub(crate) fn encode_answer(answer: &Response) -> Result<Vec<u8>, postcard::Error> {
     postcard::to_stdvec(answer)
 }
 
-/// The other way.
 pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Response, postcard::Error> {
     postcard::from_bytes(bytes)
 }

@@ -1,7 +1,9 @@
-//! Mail as JMAP sees it (RFC 8621): an email keeps its id from folder to folder, belongs to a thread, and what became of it is remembered
-//! for 30 days. [`Emails`] has a method for each question and change.
+//! The JMAP view of mail (RFC 8621). An email keeps its id when it moves between folders and
+//! belongs to a thread, and its changes are logged for 30 days. [`Emails`] has a method for each
+//! read and write operation.
 //!
-//! Items get their ids when somebody asks for emails, not when they arrive (docs/decisions/0023). Items with \Deleted count as not there.
+//! Ids are assigned to items when emails are first requested, not on delivery
+//! (docs/decisions/0023). Items with \Deleted are treated as absent.
 
 mod calls;
 mod moved;
@@ -16,27 +18,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BodyHash, Flags, Folder, FolderId, Message, ModSeq, Structure, Uid};
 
-/// An email of a mailbox. Never used twice there, and never 0.
+/// Identifies an email within a mailbox. An id is never 0 and is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EmailId(pub u64);
 
-/// Emails of a mailbox that share a message id and the base subject. An email never changes its thread.
+/// Identifies a thread: the emails of a mailbox that share a message id and the base subject. An
+/// email never moves to another thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ThreadId(pub u64);
 
-/// The folders that somebody may see, or change. Changes are told as if it had always been these: whoever hands out states makes those
-/// of another set invalid.
+/// The folders that a user may see or modify. Changes are reported as if the scope had always been
+/// the same, so the caller must invalidate state strings that it issued for a different scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Among {
-    /// All folders of mail.
+    /// All mail folders.
     #[default]
     All,
-    /// These.
     Only(Vec<FolderId>),
 }
 
 impl Among {
-    /// Whether a folder is one of them.
     pub fn has(&self, folder: FolderId) -> bool {
         match self {
             Self::All => true,
@@ -45,92 +46,86 @@ impl Among {
     }
 }
 
-/// An answer with the moment at which it was true.
+/// A response with the states at which it was valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AsOf<T> {
-    /// The answer.
     pub value: T,
-    /// State of emails and threads: the mailbox's modseq at their last change.
+    /// The state of emails and threads, which is the mailbox's modseq at their last change.
     pub state: ModSeq,
-    /// State of folders, their counters included.
+    /// The state of the folders, including their counters.
     pub folders_state: ModSeq,
-    /// False while older mail is still being numbered or its words are being read: more will follow. Numbering sends events.
+    /// False while older mail is still being assigned ids or indexed, so more results will follow.
+    /// Id assignment emits change events.
     pub complete: bool,
 }
 
-/// An email.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Email {
-    /// Its id.
     pub id: EmailId,
-    /// Its thread.
     pub thread: ThreadId,
-    /// The one folder that it is in.
+    /// The folder that holds the email. An email is in exactly one folder.
     pub folder: FolderId,
-    /// Its item there.
+    /// The UID of the email's item in that folder.
     pub uid: Uid,
-    /// Its flags; never \Deleted.
+    /// The flags, which never include \Deleted.
     pub flags: Flags,
-    /// Bytes of the message.
+    /// The size of the message in bytes.
     pub size: u32,
     /// INTERNALDATE.
     pub received: Timestamp,
-    /// The message, for [`crate::Request::Body`].
+    /// The hash of the message, for [`crate::Request::Body`].
     pub body: BodyHash,
-    /// The beginning of what the sender wrote: [`Email::MAX_PREVIEW`] characters at most, without markup and quotations.
+    /// The start of the sender's own text, without markup or quoted text, and at most
+    /// [`Email::MAX_PREVIEW`] characters long.
     pub preview: String,
-    /// It has a part that is neither its text nor a picture that its HTML shows.
+    /// The message has a part that is neither its text nor an inline image of its HTML.
     pub has_attachment: bool,
-    /// If asked for.
+    /// The MIME structure, if requested.
     pub structure: Option<Structure>,
 }
 
 impl Email {
-    /// Most characters of a preview.
+    /// The maximum length of a preview in characters.
     pub const MAX_PREVIEW: usize = 256;
-    /// Most emails or threads that are asked for or changed at once.
+    /// The maximum number of emails or threads that one request reads or modifies.
     pub const MAX: usize = 500;
-    /// Most emails of a thread; the next one begins another.
+    /// The maximum number of emails in a thread. The next email starts a new thread.
     pub const MAX_THREAD: usize = 100;
 }
 
-/// A thread.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailThread {
-    /// Its id.
     pub id: ThreadId,
-    /// The one that was received first comes first. Never empty.
+    /// The emails, oldest received first. The list is never empty.
     pub emails: Vec<EmailId>,
 }
 
-/// A folder of mail with what JMAP counts in it.
+/// A mail folder with its JMAP counters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailFolder {
-    /// As [`crate::Request::Folders`] has it.
+    /// The folder as [`crate::Request::Folders`] returns it.
     pub folder: Folder,
-    /// Its counters.
     pub counts: EmailCounts,
 }
 
-/// Counters of a folder.
+/// The JMAP counters of a folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailCounts {
-    /// Emails.
     pub emails: u32,
-    /// Those that have neither \Seen nor \Draft.
+    /// The number of emails that have neither \Seen nor \Draft.
     pub unread: u32,
-    /// Threads with an email here.
+    /// The number of threads with an email in this folder.
     pub threads: u32,
-    /// Threads with an unread email here.
+    /// The number of threads with an unread email in this folder.
     pub unread_threads: u32,
 }
 
-/// A place among the changes of a mailbox.
+/// A position in the change log of a mailbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Cursor {
-    /// A state.
     pub modseq: ModSeq,
-    /// Of the changes of that state, only those of emails up to this one are known; `None`: all.
+    /// If set, the position covers only those changes at `modseq` that concern emails up to this
+    /// id. `None` covers all of them.
     pub within: Option<EmailId>,
 }
 
@@ -140,233 +135,211 @@ impl From<ModSeq> for Cursor {
     }
 }
 
-/// What became of emails, threads or folders. No id is in two lists.
+/// The changes to emails, threads or folders since a state. No id appears in more than one list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Changed<Id> {
-    /// Were not there and are now.
     pub created: Vec<Id>,
-    /// Were and are there.
     pub updated: Vec<Id>,
-    /// Were there and are not now.
     pub destroyed: Vec<Id>,
-    /// These are all up to here. Without `more` it is the present state.
+    /// The position up to which the lists are complete. It is the current state unless `more` is
+    /// set.
     pub upto: Cursor,
-    /// There are more.
+    /// More changes follow.
     pub more: bool,
-    /// Of folders: nothing but the counters of the updated ones has changed.
+    /// For folders: only the counters of the updated folders have changed.
     pub only_counts: bool,
 }
 
-/// What [`crate::Request::Emails`] asks. Changes since a state that is too old, or that never was, are [`crate::Refusal::Forgotten`].
+/// The operations of [`crate::Request::Emails`]. A request for changes since a state that is too
+/// old or unknown is refused with [`crate::Refusal::StateTooOld`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum EmailQuestion {
-    /// Nothing but the states.
+    /// Returns only the states.
     State,
-    /// Folders of mail, sorted by name.
+    /// Lists the mail folders, sorted by name.
     Folders,
-    /// Emails in the order of the ids; what is not there is left out.
+    /// Returns emails in the order of the ids. Unknown ids are omitted.
     Get {
-        /// Which.
         ids: Vec<EmailId>,
-        /// With [`Email::structure`].
+        /// Whether to fill in [`Email::structure`].
         structure: bool,
     },
-    /// The emails that these items are, in their order; what is not there is left out.
-    Items {
-        /// Where.
-        folder: FolderId,
-        /// Which.
-        uids: Vec<Uid>,
-    },
-    /// Threads in the order of the ids; what is not there is left out.
+    /// Returns the emails for these items, in the same order. Unknown UIDs are omitted.
+    Items { folder: FolderId, uids: Vec<Uid> },
+    /// Returns threads in the order of the ids. Unknown ids are omitted.
     Threads(Vec<ThreadId>),
-    /// A part of a list.
+    /// Returns one page of a query result.
     Query(Box<EmailQuery>),
-    /// What became of emails.
+    /// Returns the changes to emails.
     Changes {
-        /// After this.
         since: Cursor,
-        /// Most ids; at least 1.
+        /// The maximum number of ids, which is at least 1.
         limit: u32,
     },
-    /// What became of threads.
+    /// Returns the changes to threads.
     ThreadChanges {
-        /// After this.
         since: Cursor,
-        /// Most ids; at least 1.
+        /// The maximum number of ids, which is at least 1.
         limit: u32,
     },
-    /// What became of folders; always all of it.
+    /// Returns all changes to folders, without paging.
     FolderChanges {
-        /// After this [`AsOf::folders_state`].
+        /// An earlier [`WithState::folders_state`].
         since: ModSeq,
     },
 }
 
-/// What [`crate::Response::Emails`] says.
+/// The payload of [`crate::Response::Emails`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EmailAnswer {
-    /// Nothing but the states.
+    /// The response carries only the states.
     State,
-    /// Folders.
     Folders(Vec<EmailFolder>),
-    /// Emails.
     Emails(Vec<Email>),
-    /// Threads.
     Threads(Vec<EmailThread>),
-    /// A part of a list.
     Listed(Listed),
-    /// Changes of emails.
     Changes(Changed<EmailId>),
-    /// Changes of threads.
     ThreadChanges(Changed<ThreadId>),
-    /// Changes of folders.
     FolderChanges(Changed<FolderId>),
-    /// What came of edits.
     Edited(Edited),
-    /// A new email.
     Created(Created),
-    /// Bytes were stored.
     Uploaded(BodyHash),
 }
 
-/// What [`crate::Request::ChangeEmails`] does.
+/// The operations of [`crate::Request::ChangeEmails`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum EmailChange {
-    /// Changes emails, each one wholly or not at all.
+    /// Modifies emails. Each edit is atomic.
     Edit {
-        /// [`Email::MAX`] at most, done in their order.
+        /// The edits, which are applied in order. At most [`Email::MAX_PER_REQUEST`] are allowed.
         edits: Vec<(EmailId, Edit)>,
-        /// [`crate::Refusal::Changed`] unless this is [`AsOf::state`].
+        /// If set, the request is refused with [`crate::Refusal::PreconditionFailed`] unless this
+        /// is the current [`WithState::state`].
         only_in: Option<ModSeq>,
-        /// What may be done where.
         may: May,
     },
-    /// Adds an email.
+    /// Creates an email.
     Create {
-        /// The email.
         new: NewEmail,
-        /// [`crate::Refusal::Changed`] unless this is [`AsOf::state`].
+        /// If set, the request is refused with [`crate::Refusal::PreconditionFailed`] unless this
+        /// is the current [`WithState::state`].
         only_in: Option<ModSeq>,
-        /// Filled in by the leader.
+        /// The leader fills in this field.
         gist: Gist,
     },
-    /// Keeps bytes for a day, for [`crate::Request::Body`]. They do not count for the quota; beyond [`EmailChange::MAX_UPLOADED`] the
-    /// oldest ones go earlier.
+    /// Stores a blob for one day, to be read with [`crate::Request::Body`]. Uploads are exempt from
+    /// the quota. Beyond [`EmailChange::MAX_UPLOAD_BYTES`], the oldest are removed early.
     Upload(Message),
-    /// Takes note of folders and gives items their ids. The leader asks for it by itself.
+    /// Records folder changes and assigns email ids to items. The leader issues this request
+    /// itself.
     Number(Vec<Numbering>),
 }
 
 impl EmailChange {
-    /// Most bytes of uploads that a mailbox keeps.
+    /// The maximum total size of the uploads in a mailbox.
     pub const MAX_UPLOADED: u64 = 512 << 20;
-    /// Most uploads that it keeps.
+    /// The maximum number of uploads in a mailbox.
     pub const MAX_UPLOADS: u32 = 1000;
 }
 
-/// What somebody may do in which folders. The default allows everything.
+/// The folders in which a user has each right. The default allows everything.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct May {
-    /// Emails elsewhere are [`Unedited::NotFound`], other targets [`Unedited::NoSuchFolder`].
+    /// The visible folders. An email in any other folder yields [`EditError::NotFound`], and any
+    /// other target yields [`EditError::NoSuchFolder`].
     pub see: Among,
-    /// Change \Seen.
+    /// The folders in which \Seen may be changed.
     pub mark_seen: Among,
-    /// Change other flags.
+    /// The folders in which other flags may be changed.
     pub flag: Among,
-    /// Move emails there.
+    /// The folders into which emails may be moved.
     pub add: Among,
-    /// Move emails away, or destroy them.
+    /// The folders from which emails may be moved or destroyed.
     pub remove: Among,
 }
 
-/// What is done to an email.
+/// A modification of one email.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Edit {
-    /// Changes flags, the folder, or both. \Deleted is left alone.
+    /// Changes the flags, the folder or both. \Deleted is not affected.
     Update {
-        /// Done in their order.
+        /// The flag changes, which are applied in order.
         flags: Vec<(crate::FlagChange, Flags)>,
-        /// Where it goes.
+        /// The target folder.
         to: Option<FolderId>,
     },
-    /// Removes it for good.
+    /// Deletes the email.
     Destroy,
 }
 
-/// What came of [`EmailChange::Edit`].
+/// The result of [`EmailChange::Edit`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edited {
-    /// [`AsOf::state`] before.
+    /// The [`WithState::state`] before the edits.
     pub old_state: ModSeq,
-    /// For each edit: where the email is now (`None`: destroyed), or why nothing was done.
+    /// For each edit, the email's new location (`None` if it was destroyed) or the error.
     pub outcomes: Vec<Result<Option<Whereabouts>, Unedited>>,
-    /// Names of the folders that emails went to.
+    /// The names of the folders to which emails were moved.
     pub targets: Vec<(FolderId, String)>,
 }
 
-/// Where an email is after an edit.
+/// The location of an email after an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Whereabouts {
-    /// Where it was.
+    /// The folder before the edit.
     pub from: FolderId,
-    /// Where it is.
+    /// The folder after the edit.
     pub folder: FolderId,
-    /// Its item there.
+    /// The UID in `folder`.
     pub uid: Uid,
-    /// Its flags are others than before.
     pub flagged: bool,
 }
 
-/// Why an email was left as it was.
+/// The reason why an edit was not applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unedited {
-    /// There is no such email.
+    /// The email does not exist.
     NotFound,
-    /// The target is not there.
+    /// The target folder does not exist.
     NoSuchFolder,
-    /// [`May`] does not allow it.
+    /// The [`EmailRights`] do not allow the edit.
     Forbidden,
-    /// Too many keywords, or one that is not allowed.
+    /// There are too many keywords, or one is invalid.
     Keywords,
-    /// The target has no uids left.
+    /// The target folder has no UIDs left.
     Full,
 }
 
-/// An email to add.
+/// An email to be created.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NewEmail {
-    /// Where.
     pub folder: FolderId,
-    /// The message.
     pub message: Message,
-    /// Its flags.
     pub flags: Flags,
     /// INTERNALDATE.
     pub received: Timestamp,
 }
 
-/// An email that was added.
+/// The result of creating an email.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Created {
-    /// [`AsOf::state`] before.
+    /// The [`WithState::state`] before the email was created.
     pub old_state: ModSeq,
-    /// Its id.
     pub id: EmailId,
-    /// Its thread.
     pub thread: ThreadId,
-    /// Its item.
     pub uid: Uid,
-    /// The message as it is stored.
+    /// The hash of the message as stored.
     pub body: BodyHash,
-    /// Its bytes.
+    /// The size of the stored message in bytes.
     pub size: u32,
 }
 
-/// What an email needs to know of its message. Found out by the leader, so that every replica has the same.
+/// The properties of an email that are derived from its message. The leader computes them, so that
+/// they are identical on every replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gist {
-    /// A hash for its Message-ID and for each of at most ten references, each together with the base subject.
+    /// The threading keys: a hash of the Message-ID and of each of up to ten references, each
+    /// combined with the base subject.
     pub links: Vec<i64>,
     /// See [`Email::preview`].
     pub preview: String,
@@ -374,13 +347,12 @@ pub struct Gist {
     pub has_attachment: bool,
 }
 
-/// Items of a folder that get ids.
+/// A batch of items in one folder that are assigned email ids.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Numbering {
-    /// Where.
     pub folder: FolderId,
-    /// With these, all items from the first uid to the last one have ids.
+    /// The inclusive UID range in which all items have ids once this batch is applied.
     pub span: (Uid, Uid),
-    /// Ascending.
+    /// The items in ascending UID order.
     pub items: Vec<(Uid, Gist)>,
 }

@@ -1,11 +1,12 @@
-//! Flags: what is allowed, and how they change.
+//! Validates flags and applies flag changes.
 
 use crate::{FlagChange, Flags, Refusal};
 
-/// All bits that mean something.
+/// The bits of all defined system flags.
 const SYSTEM: u8 = Flags::SEEN | Flags::ANSWERED | Flags::FLAGGED | Flags::DELETED | Flags::DRAFT;
 
-/// Flags as they are stored: bits, and sorted keywords joined by spaces.
+/// Validates flags and returns their stored form: the system bits, and the sorted keywords joined
+/// by spaces.
 pub(crate) fn check(flags: &Flags) -> Result<(u8, Option<String>), Refusal> {
     let mut keywords: Vec<&str> = flags.keywords.iter().map(String::as_str).collect();
     let allowed = |word: &&str| {
@@ -24,12 +25,12 @@ pub(crate) fn check(flags: &Flags) -> Result<(u8, Option<String>), Refusal> {
     Ok((flags.system & SYSTEM, joined))
 }
 
-/// What the flags are after a change.
+/// Returns the flags that result from a change.
 pub(crate) fn change(before: &Flags, change: FlagChange, by: &Flags) -> Flags {
     let among = |words: &[String], word: &String| words.iter().any(|other| same(other, word));
     match change {
         FlagChange::Replace => {
-            // keep the spelling of what stays
+            // Keywords that stay keep their original case.
             let mut keywords = before.keywords.clone();
             keywords.retain(|word| among(&by.keywords, word));
             keywords
@@ -50,7 +51,6 @@ pub(crate) fn change(before: &Flags, change: FlagChange, by: &Flags) -> Flags {
     }
 }
 
-/// Whether two keywords are the same one.
 pub(crate) fn same(a: &str, b: &str) -> bool {
     a.eq_ignore_ascii_case(b)
 }

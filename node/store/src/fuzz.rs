@@ -1,19 +1,21 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Entry points for the fuzzer. Each panics if an invariant is violated.
 
-/// Takes any bytes as the only file of a body log, raw or, after an odd first byte, with every checksum put right.
-/// What is found lies within the file, in order and without a gap; cut there, the same is found again.
+/// Scans arbitrary bytes as the only file of a body log. If the first byte is odd, all checksums
+/// are corrected first. The records found must lie within the file, in order and without gaps, and
+/// a second scan after truncation must find the same records.
 pub fn body_log(data: &[u8]) {
     let Some((mode, rest)) = data.split_first() else { return };
     crate::bodylog::fuzz::file(rest, mode % 2 == 1);
 }
 
-/// Takes any bytes as a command from the log and applies it to a store that has something in it. It must be answered,
-/// and what is decoded must be encoded to something that decodes to the same.
+/// Applies arbitrary bytes as a Raft command to a populated store. The command must get a response,
+/// and a decoded command must survive a round trip through the encoder.
 pub fn command(data: &[u8]) {
     crate::machine::fuzz::command(data);
 }
 
-/// Takes any bytes as a message that a search reads. Each has the empty text in it and none what no folded text has.
+/// Searches arbitrary bytes as a message. The empty string must always match, and a string that
+/// cannot occur in case-folded text must never match.
 pub fn search(message: &[u8]) {
     use crate::{Query, read, rows::ItemRow};
     let item = ItemRow {
@@ -42,14 +44,15 @@ pub fn search(message: &[u8]) {
     }
 }
 
-/// Takes any bytes as a message that becomes an email: what is kept of it is small, and its preview is one line.
+/// Summarises arbitrary bytes as a message. The summary must be bounded in size and the preview
+/// must be a single line.
 pub fn gist(message: &[u8]) {
     let gist = crate::read::emails::gist::of(message);
     assert!(gist.links.len() <= 11 && gist.preview.chars().count() <= crate::Email::MAX_PREVIEW);
     assert!(!gist.preview.contains(char::is_control), "{:?}", gist.preview);
 }
 
-/// Commands to begin with.
+/// Returns the seed corpus for the command fuzzer.
 pub fn command_seeds() -> Vec<bytes::Bytes> {
     crate::machine::fuzz::seeds()
 }

@@ -1,5 +1,6 @@
-//! Who did what in a shared mailbox. Each deed is a short message in a folder of that mailbox: every mail program shows and searches it,
-//! and it goes wherever the mailbox goes.
+//! Records the actions of members in a shared mailbox. Each audit entry is a short message in a
+//! folder of that mailbox, so every mail client can display and search it, and it moves with the
+//! mailbox.
 
 use std::fmt::Write as _;
 
@@ -11,37 +12,37 @@ use crate::{
     UidSet,
 };
 
-/// Deeds that are kept.
+/// The number of entries that are retained.
 const KEPT: u32 = 5_000;
-/// The oldest go after so many new ones.
+/// The oldest entries are removed each time this many new ones have been added.
 const TRIM_EVERY: u32 = 100;
-/// Characters of one text that are kept.
+/// The length to which each text is truncated.
 const MAX_TEXT: usize = 200;
 
-/// Something that a member has done.
+/// An action of a member of a shared mailbox.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Deed {
-    /// Who.
+    /// The member's name.
     pub name: String,
-    /// Whose address that is.
+    /// The member's address.
     pub address: String,
-    /// `Answered`, `Moved to Trash`.
+    /// The action, such as `Answered` or `Moved to Trash`.
     pub what: String,
-    /// Subjects of the messages, [`Deed::NAMED`] at most.
+    /// The subjects of up to [`SharedMailboxAuditEntry::MAX_SUBJECTS`] affected messages.
     pub subjects: Vec<String>,
-    /// How many messages there were.
+    /// The number of affected messages.
     pub count: u64,
 }
 
-/// One line of bounded length.
+/// Reduces a text to a single line of bounded length.
 fn plain(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_TEXT).collect()
 }
 
 impl Deed {
-    /// The folder. Members only read it.
+    /// The folder that holds the entries. It is read-only for members.
     pub const FOLDER: &str = "Who did what";
-    /// Most messages that one deed names.
+    /// The maximum number of messages that one entry lists.
     pub const NAMED: usize = 20;
 
     fn message(&self, at: Timestamp) -> Vec<u8> {
@@ -74,7 +75,7 @@ impl Deed {
 }
 
 impl Stores {
-    /// Writes a deed down. It is done whatever becomes of that, so a failure is only logged.
+    /// Records an audit entry. The action has already taken effect, so a failure is only logged.
     pub async fn note_deed(&self, mailbox: MailboxId, deed: &Deed, at: Timestamp) {
         let cause = match self.append_deed(mailbox, deed, at).await {
             Ok(Response::Refused(refusal)) => refusal.to_string(),

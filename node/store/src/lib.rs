@@ -1,7 +1,8 @@
-//! Mailboxes: folders, items, bodies, spool; the store state machine; the one mailbox API.
+//! The replicated mail store: mailboxes, folders, items, message bodies and the spool, with their
+//! state machine and the mailbox API.
 //!
-//! [`Request`] IS the description of what a store does: IMAP, SMTP, the web and later JMAP, DAV and
-//! ActiveSync are views over it. Knows nothing of sockets, protocols or the directory.
+//! [`Request`] defines everything that a store does. IMAP, SMTP, JMAP, DAV and the web UI are views
+//! over this API. The crate has no knowledge of sockets, protocols or the directory.
 #![forbid(unsafe_code)]
 
 mod absent;

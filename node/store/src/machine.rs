@@ -1,4 +1,5 @@
-//! The state machine of a store: commands in, rows and answers out.
+//! The Raft state machine of a store. It applies commands to the database and returns their
+//! responses.
 
 mod answers;
 mod archive;
@@ -54,12 +55,11 @@ use crate::{
     schema::MIGRATIONS,
 };
 
-/// Statements kept prepared.
+/// The number of prepared statements that are cached.
 const STATEMENTS: usize = 256;
-/// Name of the database in the store's folder and in snapshots.
+/// The name of the database file in the store's directory and in snapshots.
 pub(crate) const DATABASE: &str = "store.db";
 
-/// The state machine.
 pub(crate) struct StoreMachine {
     database: Database,
     bodies: BodyLog,
@@ -68,15 +68,16 @@ pub(crate) struct StoreMachine {
     store: GroupId,
 }
 
-/// One command being applied. Every operation checks first and writes then, so that a refusal leaves
-/// nothing behind.
+/// The context in which one command is applied. Every operation validates before it writes, so that
+/// a refusal has no side effects.
 pub(super) struct Step<'a> {
     db: &'a Connection,
     at: Timestamp,
     events: &'a mut Vec<Event>,
-    /// It is a step of a move: nothing happens to emails, they only are elsewhere.
+    /// The command is a step of a mailbox move. Emails are only being relocated, so no change
+    /// events are logged for them.
     is_copying: bool,
-    /// Somebody moves or deletes.
+    /// The audit context, if the command is an audited move or deletion.
     acting: Option<bin::Acting>,
 }
 
@@ -95,7 +96,8 @@ impl StoreMachine {
         Ok(machine)
     }
 
-    /// What every database needs before the first command: the one of another replica may come from an older program.
+    /// Prepares the database for its first command. This also runs after a snapshot is installed,
+    /// because the snapshot may come from an older release.
     fn begin(&mut self) -> Result<(), MachineError> {
         let db = self.database.connection();
         moving::number_folders(db, self.store)?;
@@ -103,12 +105,13 @@ impl StoreMachine {
         Ok(answers::recount(db)?)
     }
 
-    /// Where it tells of bodies that are not on this disk.
+    /// Returns the tracker to which the state machine reports bodies that are missing from this
+    /// disk.
     pub(crate) fn absent(&self) -> Arc<Absent> {
         self.absent.clone()
     }
 
-    /// The database file.
+    /// Returns the path of the database file.
     pub(crate) fn path(&self) -> PathBuf {
         self.database.path().to_owned()
     }
@@ -139,7 +142,7 @@ impl StateMachine for StoreMachine {
         }
         events.dedup();
         for event in events {
-            // nobody listening is fine
+            // Sending fails only if there are no subscribers.
             let _ = self.events.send(event);
         }
         Ok(answers)
@@ -153,7 +156,8 @@ impl StateMachine for StoreMachine {
         self.database.checkpoint()
     }
 
-    /// The database only: what it names follows from the other replicas (`crate::absent`).
+    /// Takes a snapshot of the database only. The receiver fetches the referenced bodies from the
+    /// other replicas (`crate::missing_bodies`).
     fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
         self.database.snapshot(&into.join(DATABASE))
     }
@@ -167,7 +171,7 @@ impl StateMachine for StoreMachine {
     }
 }
 
-/// Applies one command and returns its encoded answer.
+/// Applies one command and returns its encoded response.
 fn answer(
     db: &Connection,
     events: &mut Vec<Event>,
@@ -290,7 +294,8 @@ impl Step<'_> {
         }
     }
 
-    /// A mailbox that may be changed.
+    /// Loads a mailbox for writing. Frozen mailboxes and, outside moves, archive volumes are
+    /// refused.
     fn mailbox(&self, id: MailboxId) -> Result<MailboxRow, Stop> {
         match MailboxRow::load(self.db, id)? {
             Some(_) if id.is_archive() && !self.is_copying => {
@@ -302,7 +307,7 @@ impl Step<'_> {
         }
     }
 
-    /// A folder of mail.
+    /// Loads a mail folder.
     fn folder(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
         let found = self.any_folder(mailbox, id)?;
         Ok(Some(found).filter(|row| row.folder.purpose.is_mail()).ok_or(Refusal::NoSuchFolder)?)
@@ -325,7 +330,7 @@ impl Step<'_> {
         });
     }
 
-    /// The next number of a counter that never goes back.
+    /// Increments a monotonic counter and returns its new value.
     fn next(&self, counter: &str) -> Result<u64, Stop> {
         let value: i64 = cached(
             self.db,
@@ -337,12 +342,12 @@ impl Step<'_> {
     }
 }
 
-/// The one message of a command that has one.
+/// Returns the body of a command that carries exactly one message.
 fn only(bodies: &[NewBody]) -> Result<&NewBody, Stop> {
     bodies.first().ok_or_else(|| Refusal::Limit("a message is missing".into()).into())
 }
 
-/// Row number for SQL.
+/// Returns the folder's row id for use in SQL.
 fn row(folder: &FolderRow) -> i64 {
     signed(folder.folder.id.0)
 }

@@ -1,7 +1,8 @@
-//! Moving a mailbox to another store while it is used.
+//! Moves a mailbox to another store while it is in use.
 //!
-//! What the two stores are asked for ([`MoveStep`], [`Export`]), and the driver that asks: [`Driver`].
-//! See `docs/decisions/0012-moving-mailboxes.md` for why each step is safe to be repeated.
+//! This module defines the requests to the two stores ([`MoveStep`], [`ExportRequest`]) and the
+//! [`MoveDriver`] that issues them. `docs/decisions/0012-moving-mailboxes.md` explains why each
+//! step is safe to repeat.
 
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
@@ -30,517 +31,435 @@ pub use progress::{Phase, Progress};
 pub use reclaim::Reclaim;
 pub use runner::{Led, MoveRunner, RunnerOptions};
 
-/// Agreed level of the cluster from which on mailboxes may be moved.
+/// The minimum cluster level for mailbox moves.
 pub const LEVEL: u32 = 3;
 
-/// Number of a move: random, never used again.
+/// Identifies a move. The id is random and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MoveId(pub u128);
 
 impl MoveId {
-    /// The name under which a mailbox lies in a store while it arrives there, and after it left: nobody
-    /// who asks for the mailbox by its own name can see it.
+    /// Returns the id under which the mailbox is stored while it is being imported and after it has
+    /// been detached. Requests for the mailbox's own id cannot see it.
     pub fn hidden(self) -> MailboxId {
         MailboxId(Uuid::from_u128(self.0))
     }
 }
 
-/// A step of a move: changes one of the two stores. All may be repeated without harm.
+/// A step of a move, which modifies one of the two stores. Every step is idempotent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum MoveStep {
-    /// Source: the mailbox is about to leave; everything goes on as before → [`crate::Response::Departure`].
+    /// On the source: starts the move. The mailbox remains fully usable. Returns
+    /// [`crate::Response::Departure`].
     Leave {
-        /// Whose.
         mailbox: MailboxId,
-        /// The move.
         id: MoveId,
-        /// Where to.
+        /// The target store.
         to: GroupId,
     },
-    /// Source: no changes from now on → [`crate::Response::Departure`]. Left as it is while more than this
-    /// has changed after `since`, so that the rest can be carried over in a moment.
+    /// On the source: makes the mailbox read-only. The step has no effect while the changes after
+    /// `since` exceed the limits, so that the final round is short. Returns
+    /// [`crate::Response::Departure`].
     Freeze {
-        /// The move.
         id: MoveId,
-        /// All up to this modseq of the mailbox has been carried over.
+        /// All changes up to this modseq have been copied.
         since: ModSeq,
-        /// Most items that changed since.
+        /// The maximum number of items changed after `since`.
         items: u64,
-        /// Most bytes of them.
+        /// The maximum total size of these items.
         bytes: u64,
     },
-    /// Source: the move ends without a switch; the mailbox is used as ever. Not after [`MoveStep::Part`].
-    Abandon {
-        /// The move.
-        id: MoveId,
-    },
-    /// Source: an abandoned move has left nothing in the target store.
-    Close {
-        /// The move.
-        id: MoveId,
-    },
-    /// Source: the mailbox is in the other store; nothing is answered for it here any more.
-    Part {
-        /// The move.
-        id: MoveId,
-    },
-    /// Source, after [`MoveStep::Part`]: removes a portion of what is left → [`crate::Response::More`].
-    Erase {
-        /// The move.
-        id: MoveId,
-    },
-    /// Target: makes room for a mailbox, hidden until it is activated.
+    /// On the source: ends the move without a switch and keeps the mailbox in use. It has no effect
+    /// after [`MoveStep::Detach`].
+    Abandon { id: MoveId },
+    /// On the source: records that an aborted move has left nothing in the target store.
+    Close { id: MoveId },
+    /// On the source: records that the mailbox is in the target store, and stops serving it.
+    Part { id: MoveId },
+    /// On the source, after [`MoveStep::Detach`]: erases a batch of the old copy. Returns
+    /// [`crate::Response::More`].
+    Erase { id: MoveId },
+    /// On the target: creates the mailbox, which stays hidden until it is activated.
     Arrive {
-        /// Whose.
         mailbox: MailboxId,
-        /// The move.
         id: MoveId,
-        /// Where it comes from.
+        /// The source store.
         from: GroupId,
     },
-    /// Target: portions of the mailbox, all or none. Only what follows the last step; anything else is
-    /// refused with [`crate::Refusal::OutOfStep`].
+    /// On the target: imports chunks atomically. A step that does not directly follow the last one
+    /// is refused with [`crate::Refusal::OutOfSequence`].
     Import {
-        /// The move.
         id: MoveId,
-        /// Number of the step, from 1.
+        /// The sequence number of the step, starting at 1.
         step: u64,
-        /// The portions, in order.
+        /// The chunks, which are applied in order.
         parts: Vec<Portion>,
     },
-    /// Target: removes a portion of what has arrived → [`crate::Response::More`]. Not after
-    /// [`MoveStep::Activate`].
-    Drop {
-        /// The move.
-        id: MoveId,
-    },
-    /// Target: the mailbox is here from now on.
-    Activate {
-        /// The move.
-        id: MoveId,
-    },
+    /// On the target: erases a batch of the imported data. It is refused after
+    /// [`MoveStep::Activate`]. Returns [`crate::Response::More`].
+    Drop { id: MoveId },
+    /// On the target: starts serving the mailbox.
+    Activate { id: MoveId },
 
     // --- level 6 ---
-    /// Either side, when the other one is lost for good and the directory says that the mailbox is here: what is left of
-    /// it here is the mailbox from now on, with new UIDVALIDITYs. Without effect if nothing is left, or a mailbox is there.
+    /// On either store, when the other is permanently lost and the directory assigns the mailbox to
+    /// this one: activates the remaining data as the mailbox, with new UIDVALIDITY values. It has
+    /// no effect if no data remains or the mailbox already exists.
     Inherit {
-        /// Whose.
         mailbox: MailboxId,
-        /// The store that is lost.
+        /// The lost store.
         lost: GroupId,
     },
 }
 
 impl MoveStep {
-    /// Level of the cluster from which on [`MoveStep::Inherit`] and [`Export::Arrivals`] are known.
+    /// The minimum cluster level for [`MoveStep::Salvage`] and [`ExportRequest::Arrivals`].
     pub const INHERIT_LEVEL: u32 = 6;
-    /// Items that one [`MoveStep::Erase`] or [`MoveStep::Drop`] removes at most.
+    /// The maximum number of items that one [`MoveStep::Erase`] or [`MoveStep::Drop`] removes.
     pub const ERASED: usize = 2000;
-    /// Most items, tombstones, folders or answers in one [`Portion`].
+    /// The maximum number of items, tombstones, folders or responses in one [`MoveChunk`].
     pub const PORTION: usize = 500;
-    /// Most deliveries in one [`Portion`].
+    /// The maximum number of deliveries in one [`MoveChunk`].
     pub const DELIVERIES: usize = 10_000;
 }
 
-/// A portion of a mailbox.
+/// A chunk of mailbox data that is copied to the target store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Portion {
-    /// What is true of the mailbox as a whole.
+    /// The mailbox-wide state.
     Mailbox(MailboxState),
-    /// Folders, new or changed.
+    /// New or changed folders.
     Folders(Vec<FolderState>),
-    /// Folders that are no longer there.
     FoldersGone(Vec<FolderId>),
-    /// Items of a folder in order of (modseq, uid), new or changed.
+    /// New or changed items of a folder, ordered by (modseq, UID).
     Items {
-        /// Where.
         folder: FolderId,
-        /// The items.
         items: Vec<MovedItem>,
-        /// All up to here have been carried over.
+        /// All items up to this position have been copied.
         until: Position,
-        /// Bodies that the target may not have; any order.
+        /// The bodies that the target may lack, in any order.
         messages: Vec<Message>,
     },
-    /// Tombstones of a folder in order; their items go.
+    /// Tombstones of a folder, in order. The target removes their items.
     Tombstones {
-        /// Where.
         folder: FolderId,
-        /// Modseq of the removal, first and last uid.
+        /// The modseq of each expunge, with its first and last UID.
         ranges: Vec<(ModSeq, Uid, Uid)>,
-        /// All up to here have been carried over.
+        /// All tombstones up to this position have been copied.
         until: Position,
     },
-    /// The source has forgotten tombstones: only these uids are still there.
+    /// Removes all items except these. It is used when the source has pruned tombstones that the
+    /// target has not seen.
     Retain {
-        /// Where.
         folder: FolderId,
-        /// All uids of the folder.
+        /// All UIDs in the source folder.
         uids: UidSet,
-        /// Tombstones up to this modseq need not be asked for any more.
+        /// Tombstones up to this modseq need not be requested again.
         horizon: ModSeq,
     },
-    /// Answers that the source remembers for requests about this mailbox.
+    /// The source's cached responses to requests for this mailbox.
     Answers {
-        /// Requests with their encoded answers, in order.
+        /// The request ids with their encoded responses, in order.
         answers: Vec<(RequestId, Bytes)>,
-        /// All up to this number of the source's memory have been carried over.
+        /// All entries up to this number in the source's cache have been copied.
         until: u64,
     },
-    /// Deliveries to this mailbox that must not take effect again.
+    /// The deliveries to this mailbox that must not take effect again.
     Deliveries {
-        /// Their ids.
         deliveries: Vec<DeliveryId>,
     },
 
     // --- level 10 ---
-    /// Objects of a folder in order of (modseq, id), new or changed, and removed ones. Their items came before.
+    /// New, changed and deleted objects of a folder, ordered by (modseq, id). Their items have
+    /// already been copied.
     Objects {
-        /// Where.
         folder: FolderId,
-        /// The objects.
         objects: Vec<ObjectRow>,
     },
-    /// All that is said of a folder.
+    /// The complete set of a folder's properties.
     Properties {
-        /// Which.
         folder: FolderId,
-        /// All of it.
         properties: Vec<Property>,
     },
 
     // --- level 11 ---
-    /// Emails of a folder, new ones or those that came from another. Their items came before.
+    /// Emails that are new or were moved into a folder. Their items have already been copied.
     Emails {
-        /// Where.
         folder: FolderId,
-        /// The emails.
         emails: Vec<MovedEmail>,
     },
-    /// What became of emails.
+    /// Entries of the email change log.
     EmailEvents(Vec<EmailEvent>),
-    /// What is true of all emails; without uploads.
+    /// The mailbox-wide email state, without uploads.
     EmailsState(EmailsState),
-    /// An upload.
     Upload {
-        /// Its name.
         body: BodyHash,
-        /// When it came.
+        /// The time of the upload.
         at: Timestamp,
-        /// Its bytes.
         message: Message,
     },
 
     // --- level 12 ---
-    /// Rows of the trail, ascending.
+    /// Audit log rows in ascending order.
     Trail(Vec<crate::TrailRow>),
 }
 
-/// A place in the order of (modseq, uid).
+/// A position in the order of (modseq, UID).
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Position {
-    /// First by this,
     pub modseq: ModSeq,
-    /// then by this.
     pub uid: Uid,
 }
 
-/// What is true of a mailbox as a whole.
+/// The mailbox-wide state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxState {
-    /// Limits.
     pub quota: Quota,
-    /// Use.
     pub usage: Usage,
-    /// Its modseq: no change has a higher one.
+    /// The highest modseq of any change in the mailbox.
     pub modseq: ModSeq,
-    /// UIDVALIDITY of the next folder.
+    /// The UIDVALIDITY of the next folder.
     pub next_validity: u32,
 }
 
-/// A folder with what only stores need to know of it.
+/// A folder with its store-internal state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FolderState {
-    /// The folder.
     pub folder: Folder,
-    /// Tombstones up to this modseq are forgotten.
+    /// Tombstones up to this modseq have been pruned.
     pub horizon: ModSeq,
-    /// Number of tombstones.
     pub tombstones: u64,
 }
 
-/// An item with all that makes it the same item elsewhere.
+/// An item with all the data that is needed to reproduce it in another store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedItem {
-    /// Its uid.
     pub uid: Uid,
-    /// When it last changed.
+    /// The modseq of the last change.
     pub modseq: ModSeq,
-    /// Its flags.
     pub flags: Flags,
     /// INTERNALDATE.
     pub received: Timestamp,
-    /// Date header, seconds since the Unix epoch.
+    /// The Date header in seconds since the Unix epoch.
     pub sent: Option<i64>,
     /// Size in bytes.
     pub size: u32,
-    /// Its body.
     pub body: BodyHash,
 }
 
-/// Reads what a move needs to know.
+/// The read requests of a move.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Export {
-    /// Moves out of this store that are not finished → [`Exported::Departures`].
+    /// Lists the unfinished outgoing moves. Returns [`ExportResponse::Departures`].
     Departures,
-    /// How far a mailbox has arrived → [`Exported::Arrival`].
-    Arrival {
-        /// The move.
-        id: MoveId,
-    },
-    /// Numbers and folders of a mailbox → [`Exported::Mailbox`].
-    Mailbox {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// A portion of the items of a folder → [`Exported::Items`].
+    /// Reads the progress of an incoming move. Returns [`ExportResponse::Arrival`].
+    Arrival { id: MoveId },
+    /// Reads the state and the folders of a mailbox. Returns [`ExportResponse::Mailbox`].
+    Mailbox { mailbox: MailboxId },
+    /// Reads a chunk of a folder's items. Returns [`ExportResponse::Items`].
     Items {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Only those behind this place.
+        /// The exclusive start position.
         after: Position,
     },
-    /// A portion of the tombstones of a folder → [`Exported::Tombstones`].
+    /// Reads a chunk of a folder's tombstones. Returns [`ExportResponse::Tombstones`].
     Tombstones {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Only those behind this place; the uid is the first one of a range.
+        /// The exclusive start position. Its UID is the first UID of a range.
         after: Position,
     },
-    /// Which of these bodies the store does not have → [`Exported::Unknown`].
-    Unknown {
-        /// Bodies.
-        bodies: Vec<BodyHash>,
-    },
-    /// A portion of the remembered answers → [`Exported::Answers`].
+    /// Finds out which of these bodies the store lacks. Returns [`ExportResponse::MissingBodies`].
+    Unknown { bodies: Vec<BodyHash> },
+    /// Reads a chunk of the cached responses. Returns [`ExportResponse::Responses`].
     Answers {
-        /// About this mailbox.
         mailbox: MailboxId,
-        /// Only those above this number.
+        /// The exclusive start number.
         after: u64,
     },
-    /// A portion of the remembered deliveries → [`Exported::Deliveries`].
+    /// Reads a chunk of the recorded deliveries. Returns [`ExportResponse::Deliveries`].
     Deliveries {
-        /// To this mailbox.
         mailbox: MailboxId,
-        /// Only those with a higher id.
+        /// The exclusive start id.
         after: DeliveryId,
     },
-    /// Hash of all that is in these folders → [`Exported::Digests`].
-    Digests {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Which.
-        folders: Vec<FolderId>,
-    },
+    /// Computes a digest of the contents of each folder. Returns [`ExportResponse::Digests`].
+    Digests { mailbox: MailboxId, folders: Vec<FolderId> },
 
     // --- level 6 ---
-    /// Moves into this store that are not finished → [`Exported::Arrivals`].
+    /// Lists the unfinished incoming moves. Returns [`ExportResponse::Arrivals`].
     Arrivals,
 
     // --- level 10 ---
-    /// A portion of the objects of a folder → [`Exported::Objects`].
+    /// Reads a chunk of a folder's objects. Returns [`ExportResponse::Objects`].
     Objects {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Only those behind this modseq and id.
+        /// The exclusive start position, as modseq and object id.
         after: (ModSeq, u64),
     },
-    /// All that is said of a folder → [`Exported::Properties`].
-    Properties {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Which.
-        folder: FolderId,
-    },
+    /// Reads all properties of a folder. Returns [`ExportResponse::Properties`].
+    Properties { mailbox: MailboxId, folder: FolderId },
 
     // --- level 11 ---
-    /// A portion of the emails of a folder → [`Exported::Emails`].
+    /// Reads a chunk of a folder's emails. Returns [`ExportResponse::Emails`].
     Emails {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Only those behind this place.
+        /// The exclusive start position.
         after: Position,
-        /// Only those that were there at this modseq.
+        /// Emails that entered the folder after this modseq are omitted.
         upto: ModSeq,
     },
-    /// A portion of what became of emails → [`Exported::EmailEvents`].
+    /// Reads a chunk of the email change log. Returns [`ExportResponse::EmailEvents`].
     EmailEvents {
-        /// Whose.
         mailbox: MailboxId,
-        /// Only what is behind this place.
+        /// The exclusive start position.
         after: Cursor,
     },
-    /// What is true of all emails → [`Exported::EmailsState`].
-    EmailsState {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// The place of the last email of each folder that has one → [`Exported::LastEmails`].
-    LastEmails {
-        /// Whose.
-        mailbox: MailboxId,
-    },
+    /// Reads the mailbox-wide email state. Returns [`ExportResponse::EmailsState`].
+    EmailsState { mailbox: MailboxId },
+    /// Reads the position of the last email in each folder that has one. Returns
+    /// [`ExportResponse::LastEmails`].
+    LastEmails { mailbox: MailboxId },
 
     // --- level 12 ---
-    /// A portion of the mailboxes that are at home in this store → [`Exported::Mailboxes`].
+    /// Lists a chunk of the mailboxes that are active in this store. Returns
+    /// [`ExportResponse::Mailboxes`].
     Mailboxes {
-        /// Only those with a higher id.
+        /// The exclusive start id.
         after: MailboxId,
     },
-    /// A portion of the trail → [`Exported::Trail`].
+    /// Reads a chunk of the audit log. Returns [`ExportResponse::AuditLog`].
     Trail {
-        /// Whose.
         mailbox: MailboxId,
-        /// Only rows with a higher number.
+        /// The exclusive start number.
         after: u64,
     },
 }
 
-/// Answers to [`Export`].
+/// The response to an [`ExportRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exported {
-    /// Moves that are not finished.
+    /// The unfinished outgoing moves.
     Departures(Vec<Departure>),
-    /// How far a mailbox has arrived.
+    /// The progress of an incoming move.
     Arrival(Arrival),
-    /// Numbers and folders of a mailbox.
+    /// The state and the folders of a mailbox.
     Mailbox {
-        /// Numbers.
         state: MailboxState,
-        /// Folders by name.
+        /// The folders, sorted by name.
         folders: Vec<FolderState>,
     },
-    /// Items in order of (modseq, uid); none: there are no more.
+    /// Items ordered by (modseq, UID). An empty list marks the end.
     Items(Vec<MovedItem>),
-    /// Tombstones of a folder.
     Tombstones {
-        /// Modseq, first and last uid in order.
+        /// The modseq, first UID and last UID of each tombstone, in order.
         ranges: Vec<(ModSeq, Uid, Uid)>,
-        /// Those up to this modseq are forgotten.
+        /// Tombstones up to this modseq have been pruned.
         horizon: ModSeq,
     },
-    /// Bodies that are not here.
+    /// The bodies that this store lacks.
     Unknown(Vec<BodyHash>),
-    /// Requests with encoded answers.
+    /// Cached responses.
     Answers {
-        /// In order.
+        /// The request ids with their encoded responses, in order.
         answers: Vec<(RequestId, Bytes)>,
-        /// These are all up to this number.
+        /// The list is complete up to this number.
         until: u64,
-        /// There are more.
+        /// More responses follow.
         more: bool,
     },
-    /// Deliveries by id; none: there are no more.
+    /// Delivery ids in ascending order. An empty list marks the end.
     Deliveries(Vec<DeliveryId>),
-    /// States and hashes, in the order of the folders that were asked for and exist.
+    /// The state and digest of each requested folder that exists, in request order.
     Digests(Vec<(FolderState, [u8; 32])>),
-    /// Level 6. Moves that are not finished, whose mailbox, and from which store.
+    /// The unfinished incoming moves, each with its mailbox and source store. Requires level 6.
     Arrivals(Vec<(MoveId, MailboxId, GroupId)>),
-    /// Level 10. Objects in order of (modseq, id), removed ones too.
+    /// Objects, including deleted ones, ordered by (modseq, id). Requires level 10.
     Objects(Vec<ObjectRow>),
-    /// Level 10. All that is said of a folder.
+    /// All properties of a folder. Requires level 10.
     Properties(Vec<Property>),
-    /// Level 11. Emails in order of (modseq, uid).
+    /// Emails ordered by (modseq, UID). Requires level 11.
     Emails(Vec<MovedEmail>),
-    /// Level 11. Events in order.
+    /// Change log entries in order. Requires level 11.
     EmailEvents(Vec<EmailEvent>),
-    /// Level 11. What is true of all emails.
+    /// The mailbox-wide email state. Requires level 11.
     EmailsState(EmailsState),
-    /// Level 11. Folders with the places of their last emails.
+    /// The folders with the positions of their last emails. Requires level 11.
     LastEmails(Vec<(FolderId, Position)>),
-    /// Level 12. Mailboxes by id; none: there are no more.
+    /// Mailbox ids in ascending order. An empty list marks the end. Requires level 12.
     Mailboxes(Vec<MailboxId>),
-    /// Level 12. A portion of a trail.
+    /// A chunk of the audit log. Requires level 12.
     Trail {
-        /// Ascending; none: there are no more.
+        /// The rows in ascending order. An empty list marks the end.
         rows: Vec<crate::TrailRow>,
-        /// Number of the last row that there is.
+        /// The number of the last row in the whole log.
         last: u64,
     },
 }
 
-/// State of a mailbox that leaves a store, or left it.
+/// The state of a move in its source store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DepartureState {
-    /// It is copied while it is used.
+    /// The mailbox is being copied while it is in use.
     Leaving,
-    /// It is read, and not changed.
+    /// The mailbox is read-only.
     Frozen,
-    /// The move was given up; the target store may still have something of it.
+    /// The move was aborted. The target store may still hold a partial copy.
     Abandoned,
-    /// It is in the other store; something of it is still here.
+    /// The mailbox is in the target store, and the old copy has not been fully erased.
     Parted,
-    /// It is in the other store, and nothing of it is here.
+    /// The mailbox is in the target store, and the old copy has been erased.
     Gone,
-    /// The move was given up and is finished.
+    /// The move was aborted and has been cleaned up.
     Closed,
-    /// It was in the other store and came back since.
+    /// The mailbox was in the target store and has since returned.
     Returned,
 }
 
 impl DepartureState {
-    /// Whether something is left to do.
+    /// Returns whether the move has steps left.
     pub fn is_open(self) -> bool {
         matches!(self, Self::Leaving | Self::Frozen | Self::Abandoned | Self::Parted)
     }
 }
 
-/// A mailbox that leaves a store, or left it.
+/// An outgoing move, as recorded in its source store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Departure {
-    /// The move.
     pub id: MoveId,
-    /// Whose.
     pub mailbox: MailboxId,
-    /// Where to.
+    /// The target store.
     pub to: GroupId,
-    /// How far.
     pub state: DepartureState,
 }
 
-/// State of a mailbox that arrives in a store.
+/// The state of a move in its target store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArrivalState {
-    /// It is being copied.
+    /// The mailbox is being copied.
     Arriving,
-    /// What has arrived is being removed.
+    /// The imported data is being erased.
     Dropping,
-    /// Nothing of it is here.
+    /// The imported data has been erased.
     Dropped,
-    /// It is here and used.
+    /// The mailbox is served by this store.
     Active,
 }
 
-/// How far a mailbox has arrived.
+/// The progress of an incoming move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrival {
-    /// State.
     pub state: ArrivalState,
-    /// Number of the last step.
+    /// The sequence number of the last import step.
     pub step: u64,
-    /// Remembered answers have arrived up to this number of the source.
+    /// The source's cached responses have been imported up to this number.
     pub answers: u64,
-    /// Folders with the places up to which their items and tombstones have arrived.
+    /// The folders, each with the positions up to which its items and its tombstones have been
+    /// imported.
     pub folders: Vec<(FolderId, Position, Position)>,
 }

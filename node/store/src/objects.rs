@@ -1,5 +1,6 @@
-//! Events, tasks, notes and contacts. They lie in folders of their own kinds, which mail programs do not see. An object is an item with a
-//! name and with [`Facts`], found out by whoever stores it; its bytes stay as they came. Each version is a new item.
+//! Events, tasks, notes and contacts. They are stored in folders of their own kinds, which mail
+//! clients do not see. An object is an item with a name and with [`ObjectMetadata`] that the caller
+//! derives when storing it. Its bytes are stored unchanged, and each version is a new item.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -11,39 +12,40 @@ use crate::{
     RelayRecipient, Uid,
 };
 
-/// An object of a mailbox. Never used twice in a cluster; stays when the object changes, or moves within its mailbox.
+/// Identifies an object. The id is never reused in a cluster, and it survives updates and moves
+/// within the mailbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ObjectId(pub u64);
 
-/// A device that keeps a copy of a mailbox and must not be sent what it has sent itself, as with ActiveSync. Its protocol numbers it.
+/// Identifies a device that synchronises a mailbox and must not receive its own changes back, as in
+/// ActiveSync. The protocol assigns the id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviceId(pub u64);
 
-/// A calendar, a list of tasks, an address book or a notebook.
+/// A calendar, task list, address book or notebook.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectFolder {
-    /// Its id.
     pub id: FolderId,
-    /// What is in it.
+    /// The kind of objects in the folder.
     pub purpose: FolderUse,
-    /// Last part of its path. Stays whatever people call it.
+    /// The last segment of the folder's path, which is independent of its display name.
     pub slug: String,
-    /// From a counter of the mailbox: a folder that was made anew has another one.
+    /// A value from a counter of the mailbox, which differs for a re-created folder.
     pub validity: u32,
-    /// Highest modification sequence of anything in it, and of its properties.
+    /// The highest modseq of any change to the folder's objects or properties.
     pub modseq: ModSeq,
-    /// What went up to here is forgotten.
+    /// Tombstones up to this modseq have been pruned.
     pub horizon: ModSeq,
-    /// Number of objects.
+    /// The number of objects.
     pub exists: u32,
-    /// Sum of their sizes in bytes.
+    /// The total size of the objects in bytes.
     pub size: u64,
-    /// Those for everybody, and those for the viewer who was named.
+    /// The shared properties and those of the requested viewer.
     pub properties: Vec<Property>,
 }
 
 impl ObjectFolder {
-    /// Value of a property for everybody, or the viewer's own one.
+    /// Returns the viewer's own value of a property, or else the shared value.
     pub fn property(&self, name: &str) -> Option<&str> {
         let named = |viewer: bool| {
             let fits = |one: &&Property| one.name == name && one.viewer.is_some() == viewer;
@@ -52,7 +54,8 @@ impl ObjectFolder {
         named(true).or_else(|| named(false))?.value.as_deref()
     }
 
-    /// Components that a calendar takes, as iCalendar calls them. None in an address book.
+    /// Returns the iCalendar component types that the folder accepts. The list is empty for an
+    /// address book.
     pub fn components(&self) -> Vec<&str> {
         match (self.property(Property::COMPONENTS), self.purpose) {
             (Some(listed), _) => listed.split(',').collect(),
@@ -63,7 +66,7 @@ impl ObjectFolder {
         }
     }
 
-    /// Whether it is for such objects.
+    /// Returns whether the folder accepts objects of this kind.
     pub fn takes(&self, kind: ObjectKind) -> bool {
         let component = match kind {
             ObjectKind::Event => "VEVENT",
@@ -77,128 +80,122 @@ impl ObjectFolder {
     }
 }
 
-/// Something that is said of a folder: its name, its colour.
+/// A property of a folder, such as its display name or colour.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Property {
-    /// For whom alone; `None`: for everybody.
+    /// The user to whom the value applies, or `None` for a shared value.
     pub viewer: Option<MailboxId>,
-    /// What.
     pub name: String,
-    /// `None` takes it away.
+    /// The value. `None` removes the property.
     pub value: Option<String>,
 }
 
 impl Property {
-    /// What people call the folder.
+    /// The display name of the folder.
     pub const NAME: &str = "name";
-    /// Which components a calendar takes, with commas between them.
+    /// The comma-separated component types that a calendar accepts.
     pub const COMPONENTS: &str = "components";
-    /// Most properties of one folder.
+    /// The maximum number of properties per folder.
     pub const MAX: usize = 2000;
-    /// Longest name and value in bytes.
+    /// The maximum combined length of a name and its value.
     pub const MAX_BYTES: usize = 64 << 10;
 }
 
-/// An object as the database has it, or what is left of a removed one.
+/// The database row of an object, or the tombstone of a deleted one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectRow {
-    /// Its id.
     pub id: ObjectId,
-    /// Last part of its path.
+    /// The last segment of the object's path.
     pub name: String,
-    /// The item that is its present version; 0: it was removed.
+    /// The UID of the item that holds the current version, or 0 for a tombstone.
     pub uid: Uid,
-    /// What is known of it.
     pub facts: Facts,
-    /// When it was made.
+    /// The modseq at which the object was created.
     pub born: ModSeq,
-    /// When it changed last.
+    /// The modseq of the last change.
     pub modseq: ModSeq,
-    /// When something changed that guests have to know (RFC 6638 §3.2.10).
+    /// The modseq of the last change that is relevant to attendees, used as the schedule tag
+    /// (RFC 6638 §3.2.10).
     pub schedule: ModSeq,
-    /// The device that has put it into this folder, if one said so.
+    /// The device that created the object in this folder, if known.
     pub made_by: Option<DeviceId>,
-    /// The device that the last change came from, if one said so.
+    /// The device that made the last change, if known.
     pub changed_by: Option<DeviceId>,
 }
 
-/// An object.
+/// An object with the metadata of its current version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
-    /// The row of the database.
     pub row: ObjectRow,
-    /// Its bytes.
     pub body: BodyHash,
-    /// Their number.
+    /// The size in bytes.
     pub size: u32,
-    /// When it was stored.
+    /// The time at which this version was stored.
     pub changed: Timestamp,
-    /// The bytes themselves, if asked for.
+    /// The content, if requested.
     pub content: Option<Bytes>,
 }
 
-/// Which objects of a folder.
+/// Selects objects in a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Which {
-    /// All.
     All,
-    /// Those with these names; [`Which::MAX`] at most. What is not there is left out.
+    /// The objects with these names, at most [`ObjectSelector::MAX_KEYS`]. Unknown names are
+    /// omitted.
     Names(Vec<String>),
-    /// The one with this UID.
+    /// The object with this UID.
     Ident(String),
-    /// Those that may take place from `from` up to `to`, in seconds since the Unix epoch.
+    /// The objects that may have an occurrence in the range, given in seconds since the Unix epoch.
     Span {
-        /// Beginning.
+        /// The inclusive start.
         from: i64,
-        /// End; does not belong to it.
+        /// The exclusive end.
         to: i64,
     },
-    /// Level 11. Those with these ids; [`Which::MAX`] at most. What is not in the folder is left out.
+    /// The objects with these ids, at most [`ObjectSelector::MAX_KEYS`]. Ids that are not in the
+    /// folder are omitted. Requires level 11.
     Ids(Vec<ObjectId>),
-    /// Level 11. What is left of those that were removed, or moved away, after a modseq: their rows alone. One that was moved has left
-    /// a row with another id and the same `born`.
+    /// The tombstones of objects that were deleted or moved away after a modseq. A moved object
+    /// leaves a tombstone with a different id and the same `created`. Requires level 11.
     Gone(ModSeq),
 }
 
-/// Last part of the path by which an heir has a calendar or an address book of somebody who left.
+/// Returns the last path segment that a leaver's calendar or address book has in the transfer
+/// target.
 pub fn inherited(folder: u64) -> String {
     format!("of-{folder}")
 }
 
 impl Which {
-    /// Most names at once.
+    /// The maximum number of names or ids in one request.
     pub const MAX: usize = 1000;
 }
 
-/// What must be true for a change to be made.
+/// A condition that must hold for a change to be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Only {
-    /// Nothing.
     Always,
-    /// There is no object of that name.
+    /// No object with the name exists.
     New,
-    /// These are its bytes.
+    /// The object's content has this hash.
     Body(BodyHash),
-    /// Nothing in the folder has changed since.
+    /// The folder has not changed since this modseq.
     Folder(ModSeq),
 }
 
-/// A message that goes out with a change, or not at all: an invitation.
+/// A message, such as an invitation, that is spooled atomically with a change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outgoing {
-    /// Takes effect once.
+    /// The id by which the message is deduplicated.
     pub delivery: DeliveryId,
-    /// Envelope.
     pub envelope: Envelope,
-    /// Who gets it.
     pub recipients: Vec<RelayRecipient>,
-    /// The message.
     pub message: Message,
 }
 
 impl Outgoing {
-    /// A message of one of our users, or of a room, that nobody has to be told of if it arrives. The id must be one that no other
-    /// message has.
+    /// Creates a message from a local user or a room that requests a DSN only on failure. The id
+    /// must be unique.
     pub fn new(id: u128, from: &str, to: &[String], message: Vec<u8>) -> Self {
         let recipients = to.iter().map(|address| RelayRecipient {
             address: address.clone(),
@@ -217,79 +214,65 @@ impl Outgoing {
     }
 }
 
-/// What [`crate::Request::ChangeObjects`] does.
+/// The operations of [`crate::Request::ChangeObjects`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ObjectChange {
-    /// Makes a folder → [`crate::Response::ObjectFolders`] with that one.
+    /// Creates a folder and returns it in [`crate::Response::ObjectFolders`].
     Make {
-        /// What for; no kind of mail.
+        /// The kind of folder, which must not be a mail use.
         purpose: FolderUse,
-        /// Last part of its path.
+        /// The last segment of the folder's path.
         slug: String,
-        /// What is said of it.
         properties: Vec<Property>,
     },
-    /// Says something of a folder.
+    /// Sets or removes properties of a folder.
     Describe {
-        /// Which.
         folder: FolderId,
-        /// What is new; all others stay.
+        /// The properties to change. All others are kept.
         properties: Vec<Property>,
     },
-    /// Removes a folder.
-    Discard {
-        /// Which.
-        folder: FolderId,
-    },
-    /// Stores an object → [`crate::Response::Stored`]. Refused if another object of the folder has its UID.
+    /// Deletes a folder.
+    Discard { folder: FolderId },
+    /// Stores an object. Refused if another object in the folder has the same UID. Returns
+    /// [`crate::Response::Stored`].
     Put {
-        /// Where.
         folder: FolderId,
-        /// Its name.
         name: String,
-        /// Its bytes.
         object: Message,
-        /// What is known of it.
         facts: Facts,
-        /// Nothing changes that guests have to know.
+        /// The change is not relevant to attendees.
         quiet: bool,
-        /// The device that has these very bytes already.
+        /// The device that already has exactly this content.
         by: Option<DeviceId>,
-        /// Condition.
         only: Only,
-        /// Goes out with it.
+        /// The messages to send with the change.
         mail: Vec<Outgoing>,
     },
-    /// Removes an object.
+    /// Deletes an object.
     Remove {
-        /// Where.
         folder: FolderId,
-        /// Its name.
         name: String,
-        /// Condition.
         only: Only,
-        /// Goes out with it.
+        /// The messages to send with the change.
         mail: Vec<Outgoing>,
     },
-    /// Moves an object to another folder of the mailbox, or gives it another name → [`crate::Response::Stored`].
+    /// Moves an object to another folder of the mailbox, or renames it. Returns
+    /// [`crate::Response::Stored`].
     Move {
-        /// Where it is.
+        /// The source folder.
         folder: FolderId,
-        /// Its name there.
         name: String,
-        /// Where it goes.
+        /// The target folder.
         to: FolderId,
-        /// Its name then.
         new_name: String,
-        /// An object of that name goes.
+        /// Whether an existing object with the new name is replaced.
         replace: bool,
-        /// Condition.
         only: Only,
     },
 }
 
 impl FolderUse {
-    /// Whether a folder for this is one of mail.
+    /// Returns whether folders with this use hold mail.
     pub fn is_mail(self) -> bool {
         !matches!(self, Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes | Self::Bin)
     }

@@ -1,19 +1,18 @@
-//! How an operation on the database ends.
+//! The result and error types of database operations.
 
 use posthouse_cluster::MachineError;
 
 use crate::{Refusal, Response};
 
-/// Why an operation ends early.
+/// An error that ends a database operation.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// It is refused; nothing was changed.
+    /// The request is refused, and nothing was changed.
     Refused(Refusal),
-    /// It cannot be done here.
+    /// The operation failed on this node.
     Failed(MachineError),
 }
 
-/// What an operation comes to.
 pub(crate) type Outcome = Result<Response, Stop>;
 
 impl From<Refusal> for Stop {
@@ -46,7 +45,7 @@ impl From<postcard::Error> for Stop {
     }
 }
 
-/// A refusal is an answer.
+/// Converts a refusal into a response, leaving only real failures as errors.
 pub(crate) fn settle(outcome: Outcome) -> Result<Response, MachineError> {
     match outcome {
         Ok(response) => Ok(response),

@@ -1,7 +1,8 @@
-//! What the nodes of a cluster ask each other about stores: calls, bodies, change events.
+//! The node-to-node protocol of the stores: forwarded calls, bodies and change events.
 //!
-//! Everything is a question with one answer over [`Network`]. What is longer than a frame crosses as a
-//! parcel, in parts over the connections for bulk, so that it never delays a small question.
+//! Every exchange is one request and one response over [`Network`]. A payload larger than a frame
+//! is sent as a chunked transfer over the bulk connections, so that it never delays a small
+//! request.
 
 mod client;
 mod parcel;

@@ -1,5 +1,5 @@
-//! From a changing call to a command: messages are hashed and parsed here, off the runtime, so that
-//! applying is cheap and the same everywhere.
+//! Turns a write call into a Raft command. Messages are hashed and parsed here, outside the async
+//! runtime, so that applying the command is cheap and deterministic.
 
 mod binary;
 
@@ -13,22 +13,22 @@ use crate::{
     read, structures,
 };
 
-/// Bytes of bodies that travel inside one command.
+/// The maximum total size of the bodies that are embedded in one command.
 const MAX_INLINE: usize = 1 << 20;
 
-/// A call that can be proposed once its large bodies are stored.
+/// A command that can be proposed once its large bodies are staged.
 pub(crate) struct Prepared {
-    /// For the log.
+    /// The encoded command for the Raft log.
     pub command: Bytes,
-    /// For the body log.
+    /// The bodies for the body log.
     pub staged: Vec<(BodyHash, Bytes)>,
 }
 
-/// Why a call is not proposed at all.
+/// An error that prevents a call from being proposed.
 pub(crate) enum PrepareError {
-    /// An answer.
+    /// The request is refused.
     Refused(Refusal),
-    /// It cannot be encoded.
+    /// The command cannot be encoded.
     Encoding(String),
 }
 
@@ -39,13 +39,14 @@ impl From<Refusal> for PrepareError {
 }
 
 impl Message {
-    /// As [`Request::Append`] stores it: the same, unless it has NULs.
+    /// Returns the message as [`Request::Append`] stores it, which differs only if it contains NUL
+    /// bytes.
     pub fn as_stored(&self) -> Self {
         Self(binary::encoded(self.0.clone()))
     }
 }
 
-/// Takes time in proportion to the length of the messages.
+/// Builds the command for a call, in time proportional to the size of its messages.
 pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
     let mut messages = take_messages(call.request.inner_mut());
     if matches!(

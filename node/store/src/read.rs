@@ -1,4 +1,4 @@
-//! Reading requests, each on one state of the database.
+//! Executes read requests, each on one snapshot of the database.
 
 pub(crate) mod archive;
 pub(crate) mod bin;
@@ -42,12 +42,12 @@ pub(crate) use search::{
 pub(crate) use shelf::Shelf;
 pub(crate) use texts::{Columns, Texts};
 
-/// Structures of one answer together, beyond which it says that there is more.
+/// The total size of the structures at which a response is cut off and sets `more`.
 const MAX_STRUCTURES: usize = 8 << 20;
-/// Most spool entries in one answer.
+/// The maximum number of spool entries in one response.
 const MAX_SPOOL: u32 = 1000;
 
-/// What is kept in memory of the database. Cheap to clone.
+/// The in-memory caches of the database. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct Memory {
     pub(crate) uids: UidCache,
@@ -56,12 +56,12 @@ pub(crate) struct Memory {
     pub(crate) lists: emails::Lists,
 }
 
-/// A body as the database knows it.
+/// A body as the database stores it.
 #[derive(Clone)]
 pub(crate) enum StoredBody {
-    /// Here it is, not yet verified.
+    /// The body is inline and has not been verified yet.
     Inline(BodyHash, Bytes),
-    /// In the body log.
+    /// The body is in the body log.
     Logged(BodyHash),
 }
 
@@ -72,13 +72,13 @@ pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, Stop
     }
 }
 
-/// A folder by id, if it is in this mailbox and not in its bin.
+/// Loads a folder of the mailbox by id, excluding recovery folders.
 pub(crate) fn folder(db: &Connection, mailbox: MailboxId, id: FolderId) -> Result<FolderRow, Stop> {
     let found = any_folder(db, mailbox, id)?;
     Ok(Some(found).filter(|row| !row.is_sack()).ok_or(Refusal::NoSuchFolder)?)
 }
 
-/// The same for those who copy a mailbox whole.
+/// Loads a folder including recovery folders, for callers that copy a whole mailbox.
 pub(crate) fn any_folder(
     db: &Connection,
     mailbox_id: MailboxId,
@@ -94,7 +94,7 @@ pub(crate) fn folders(db: &Connection, id: MailboxId) -> Result<Response, Stop> 
     Ok(Response::Folders(folders.filter(|folder| folder.purpose.is_mail()).collect()))
 }
 
-/// The folders of mail that are there, sorted by name.
+/// Returns the existing mail folders, sorted by name.
 pub(crate) fn mail_folders(db: &Connection, mailbox: &MailboxRow) -> Result<Vec<Folder>, Stop> {
     let folders = FolderRow::all(db, mailbox)?.into_iter().map(|row| row.folder);
     Ok(folders.filter(|folder| folder.purpose.is_mail() && folder.is_there()).collect())
@@ -110,7 +110,7 @@ pub(crate) fn quota(db: &Connection, id: MailboxId) -> Result<Response, Stop> {
     Ok(Response::Quota { usage: mailbox.usage, quota: mailbox.quota })
 }
 
-/// Items of a set, with the body's hash and, where asked for, the structure.
+/// Returns the items with the given UIDs, each with its body hash and, if requested, its structure.
 pub(crate) fn items(
     db: &Connection,
     folder: &FolderRow,
@@ -173,7 +173,7 @@ fn read_item(row: &Row<'_>) -> rusqlite::Result<Item> {
     Ok(item)
 }
 
-/// Uids of a set that changed after a modseq: by the index of modseqs alone.
+/// Returns the given UIDs that changed after a modseq, using only the modseq index.
 fn changed_among(
     db: &Connection,
     folder: &FolderRow,
@@ -188,7 +188,7 @@ fn changed_among(
     Ok(UidSet::from_uids(changed))
 }
 
-/// What changed in a folder after a modseq.
+/// Returns the changes in a folder after a modseq.
 pub(crate) fn changes(
     db: &Connection,
     folder: &FolderRow,
@@ -214,7 +214,7 @@ pub(crate) fn changes(
     Ok(Response::Changes { changed, vanished, modseq })
 }
 
-/// Uids that changed after `since`, and the modseq up to which these are all.
+/// Returns the modseq up to which the page is complete, and the UIDs that changed after `since`.
 fn changed_page(
     db: &Connection,
     folder: &FolderRow,
@@ -238,7 +238,7 @@ fn changed_page(
     Ok((folder.folder.highest_modseq, UidSet::from_uids(uids)))
 }
 
-/// Uids that went after `since` and up to `until`.
+/// Returns the UIDs that were expunged after `since` and up to `until`.
 pub(crate) fn buried(
     db: &Connection,
     folder: &FolderRow,
@@ -257,7 +257,7 @@ pub(crate) fn buried(
     Ok(UidSet::from_ranges(ranges))
 }
 
-/// A body, if an item of the mailbox refers to it.
+/// Returns a body, provided that an item of the mailbox references it.
 pub(crate) fn body(db: &Connection, id: MailboxId, hash: BodyHash) -> Result<StoredBody, Stop> {
     let mailbox = mailbox(db, id)?;
     let row: i64 = cached(
@@ -271,7 +271,7 @@ pub(crate) fn body(db: &Connection, id: MailboxId, hash: BodyHash) -> Result<Sto
     stored(db, row)
 }
 
-/// The body of a spool entry.
+/// Returns the body of a spool entry.
 pub(crate) fn spool_body(db: &Connection, id: SpoolId) -> Result<StoredBody, Stop> {
     let row: i64 = cached(db, "SELECT body FROM spool WHERE id = ?")?
         .query_row([signed(id.0)], |row| row.get(0))
@@ -280,7 +280,7 @@ pub(crate) fn spool_body(db: &Connection, id: SpoolId) -> Result<StoredBody, Sto
     stored(db, row)
 }
 
-/// A body by its row.
+/// Returns a body by its row id.
 pub(crate) fn stored(db: &Connection, body: i64) -> Result<StoredBody, Stop> {
     let (hash, bytes): (_, Option<Vec<u8>>) = cached(
         db,
@@ -296,7 +296,7 @@ pub(crate) fn stored(db: &Connection, body: i64) -> Result<StoredBody, Stop> {
     })
 }
 
-/// Spool entries.
+/// Lists spool entries.
 pub(crate) fn spool(
     db: &Connection,
     after: SpoolId,
@@ -333,14 +333,14 @@ pub(crate) fn spool(
     Ok(Response::Spool(entries))
 }
 
-/// Hashes of all bodies that are in the body log and named.
+/// Returns the hashes of all referenced bodies that belong in the body log.
 pub(crate) fn logged_bodies(db: &Connection) -> Result<Vec<BodyHash>, MachineError> {
     let mut statement = db.prepare("SELECT hash FROM bodies WHERE inline = 0")?;
     let hashes = statement.query_map([], |row| row.get(0).map(BodyHash))?;
     Ok(hashes.collect::<Result<_, _>>()?)
 }
 
-/// Bodies in the body log, with their sizes.
+/// Returns the hashes and sizes of all referenced bodies that belong in the body log.
 pub(crate) fn logged_bodies_with_size(
     db: &Connection,
 ) -> Result<Vec<(BodyHash, u32)>, MachineError> {
@@ -349,13 +349,12 @@ pub(crate) fn logged_bodies_with_size(
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-/// Whether anything names this body of the body log.
 pub(crate) fn names_body(db: &Connection, hash: BodyHash) -> Result<bool, MachineError> {
     let mut statement = cached(db, "SELECT 1 FROM bodies WHERE hash = ?")?;
     Ok(statement.exists([&hash.0])?)
 }
 
-/// A body in the database, not yet verified.
+/// Returns an inline body without verifying it.
 pub(crate) fn inline_body(db: &Connection, hash: BodyHash) -> Result<Option<Bytes>, MachineError> {
     let sql = "SELECT s.bytes FROM small_bodies s JOIN bodies b ON b.id = s.body WHERE b.hash = ?";
     let bytes: Option<Vec<u8>> =
@@ -371,7 +370,7 @@ impl StoredBody {
     }
 }
 
-/// Bodies in the database by ascending row, for the scrub.
+/// Returns a page of inline bodies in ascending row order, for scrubbing.
 pub(crate) fn inline_bodies(
     db: &Connection,
     after: i64,
@@ -388,13 +387,14 @@ pub(crate) fn inline_bodies(
     Ok(bodies.collect::<Result<_, _>>()?)
 }
 
-/// What the whole store holds.
+/// Returns the totals of the whole store.
 pub(crate) fn totals(db: &Connection) -> Result<crate::Totals, MachineError> {
     let mut totals = crate::Totals::default();
     let sql = "SELECT count(*), coalesce(sum(used_bytes), 0) FROM mailboxes";
     (totals.mailboxes, totals.bytes) =
         cached(db, sql)?.query_row([], |row| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?))))?;
-    // a store that holds messages for later is not empty, wherever their senders have moved
+    // Held submissions count as spooled, so that the store is not considered empty even if their
+    // senders have moved.
     let sql = "SELECT (SELECT count(*) FROM spool) + count(*) FROM submissions WHERE status = 0";
     totals.spooled = cached(db, sql)?.query_row([], |row| Ok(unsigned(row.get(0)?)))?;
     Ok(totals)

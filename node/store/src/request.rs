@@ -1,4 +1,4 @@
-//! What can be asked of a store, variant by variant.
+//! The requests that a store accepts.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -10,521 +10,417 @@ use crate::{
     UidSet, Which,
 };
 
-/// A changing or reading request with what makes it repeatable and deterministic.
+/// A request with the data that makes it idempotent and deterministic.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Call {
-    /// Idempotency key.
+    /// The idempotency key.
     pub id: RequestId,
-    /// The time of the request, from the caller's clock; `apply` has no clock of its own.
+    /// The time of the request by the caller's clock. The state machine never reads a clock.
     pub at: Timestamp,
-    /// What to do.
     pub request: Request,
 }
 
-/// Everything that can be done to the mailboxes of a store.
+/// All operations on the mailboxes of a store.
 ///
-/// The first block reads (never proposed to the log), the second changes.
+/// Read requests are never proposed to the Raft log. The original reads come first, then the
+/// original writes, and then the additions of each cluster level.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {
-    // --- reading ---
-    /// All folders of a mailbox, sorted by name → [`Response::Folders`].
-    Folders {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// One folder by name → [`Response::Folder`] or [`Refusal::NoSuchFolder`].
+    // --- reads ---
+    /// Lists all folders of a mailbox, sorted by name. Returns [`Response::Folders`].
+    Folders { mailbox: MailboxId },
+    /// Looks up a folder by name. Returns [`Response::Folder`] or [`Refusal::NoSuchFolder`].
     Folder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name; `inbox` in any case.
+        /// The full name. `INBOX` is case-insensitive.
         name: String,
     },
-    /// The uids of a folder as ranges, in order → [`Response::Uids`]. One index scan, cached.
-    Uids {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Where.
-        folder: FolderId,
-    },
-    /// Items by uid, ascending, at most [`Request::MAX_ITEMS`] at once (repeat from the last uid + 1 when
-    /// `more` is set) → [`Response::Items`]. Uids that do not exist are left out.
+    /// Lists the UIDs of a folder as ascending ranges, using one cached index scan. Returns
+    /// [`Response::Uids`].
+    Uids { mailbox: MailboxId, folder: FolderId },
+    /// Fetches up to [`Request::MAX_ITEMS`] items in ascending UID order, omitting UIDs that do not
+    /// exist. If `more` is set, the caller continues after the last UID. Returns
+    /// [`Response::Items`].
     Items {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which.
         uids: UidSet,
-        /// What of them.
         parts: Parts,
-        /// Only those with a modseq above this (CHANGEDSINCE); 0 for all.
+        /// Returns only items with a higher modseq (CHANGEDSINCE). 0 returns all items.
         changed_since: ModSeq,
     },
-    /// What changed in a folder after `since` → [`Response::Changes`]. Remembers expunged uids back to
-    /// a horizon; before it, `vanished` names every missing uid below uid_next.
-    Changes {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Where.
-        folder: FolderId,
-        /// Everything after this modseq.
-        since: ModSeq,
-    },
-    /// The bytes of a body that an item of this mailbox refers to → [`Response::Body`]. Verified by hash.
+    /// Fetches the changes in a folder after `since`. Expunged UIDs are tracked back to a horizon.
+    /// For an older `since`, `vanished` lists every missing UID below UIDNEXT. Returns
+    /// [`Response::Changes`].
+    Changes { mailbox: MailboxId, folder: FolderId, since: ModSeq },
+    /// Fetches a body and verifies its hash. Returns [`Response::Body`].
     Body {
-        /// Whose: a body is only readable through a mailbox that has it.
+        /// A mailbox that references the body. A body cannot be read through any other mailbox.
         mailbox: MailboxId,
-        /// Which.
         body: BodyHash,
     },
-    /// Uids that match, ascending → [`Response::Found`].
-    Search {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Where.
-        folder: FolderId,
-        /// What.
-        query: Query,
-    },
-    /// Use and limits of a mailbox → [`Response::Quota`].
-    Quota {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// Spool entries in order of id, from `after`, at most `limit` → [`Response::Spool`].
+    /// Searches a folder. Returns [`Response::Found`].
+    Search { mailbox: MailboxId, folder: FolderId, query: Query },
+    /// Fetches the usage and the limits of a mailbox. Returns [`Response::Quota`].
+    Quota { mailbox: MailboxId },
+    /// Lists spool entries in ascending id order. Returns [`Response::Spool`].
     Spool {
-        /// Only ids above this.
+        /// The exclusive start id.
         after: SpoolId,
-        /// At most so many.
         limit: u32,
-        /// Only those that may be due by then: [`crate::SpoolEntry::is_due`], or put off for longer than anybody does.
+        /// Returns only entries that may be due at this time: those for which
+        /// [`crate::SpoolEntry::is_due`] holds, and those deferred beyond the maximum retry delay.
         due: Option<Timestamp>,
     },
-    /// The body of a spool entry → [`Response::Body`].
-    SpoolBody {
-        /// Which entry.
-        id: SpoolId,
-    },
+    /// Fetches the body of a spool entry. Returns [`Response::Body`].
+    SpoolBody { id: SpoolId },
 
-    // --- changing ---
-    /// Makes a mailbox with its standard folders; succeeds if it is there already (and sets the quota).
+    // --- writes ---
+    /// Creates a mailbox with its standard folders. If the mailbox exists, only its quota is set.
     CreateMailbox {
-        /// Id of the owner.
+        /// The id of the owner.
         mailbox: MailboxId,
-        /// Limits.
         quota: Quota,
     },
-    /// Removes a mailbox and all that is in it.
-    RemoveMailbox {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// Makes a folder and its missing parents → [`Response::Folder`].
+    /// Deletes a mailbox with all its contents.
+    RemoveMailbox { mailbox: MailboxId },
+    /// Creates a folder and its missing parents. Returns [`Response::Folder`].
     CreateFolder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name.
+        /// The full name.
         name: String,
-        /// What for.
+        /// The special use.
         purpose: FolderUse,
     },
-    /// Renames a folder with all below it. INBOX: its items move to the new folder (RFC 9051 §6.3.6).
+    /// Renames a folder with its subfolders. Renaming INBOX moves its items to the new folder
+    /// (RFC 9051 §6.3.6).
     RenameFolder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name now.
+        /// The current full name.
         from: String,
-        /// Full name then.
+        /// The new full name.
         to: String,
     },
-    /// Removes a folder and its items; refused for INBOX and while it has folders below it.
+    /// Deletes a folder and its items. Refused for INBOX and for a folder with subfolders.
     RemoveFolder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name.
+        /// The full name.
         name: String,
     },
-    /// Sets or clears the subscription.
+    /// Subscribes to or unsubscribes from a folder.
     Subscribe {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name.
+        /// The full name.
         name: String,
-        /// Subscribed or not.
         subscribed: bool,
     },
-    /// Adds messages to a folder, all or none → [`Response::Appended`] (uids in order).
+    /// Appends messages to a folder atomically. Returns [`Response::Appended`].
     Append {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name of the folder.
+        /// The full name of the folder.
         folder: String,
-        /// The messages.
         messages: Vec<NewItem>,
     },
-    /// Changes flags → [`Response::Flagged`].
+    /// Changes flags. Returns [`Response::Flagged`].
     SetFlags {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which; missing uids are ignored.
+        /// The items to change. UIDs that do not exist are ignored.
         uids: UidSet,
-        /// How.
         change: FlagChange,
-        /// What.
         flags: Flags,
-        /// UNCHANGEDSINCE (RFC 7162 §3.1.3): items changed later are left alone and reported.
+        /// UNCHANGEDSINCE (RFC 7162 §3.1.3): items that changed later are left unchanged and
+        /// reported.
         unchanged_since: Option<ModSeq>,
     },
-    /// Copies items (uids, flags, dates kept in order) → [`Response::Copied`].
+    /// Copies items, preserving their order, flags and dates. Returns [`Response::Copied`].
     Copy {
-        /// Whose.
         mailbox: MailboxId,
-        /// From.
+        /// The source folder.
         folder: FolderId,
-        /// Which.
         uids: UidSet,
-        /// Full name of the target.
+        /// The full name of the target folder.
         to: String,
     },
-    /// Moves items in one step (RFC 6851) → [`Response::Copied`].
+    /// Moves items atomically (RFC 6851). Returns [`Response::Copied`].
     Move {
-        /// Whose.
         mailbox: MailboxId,
-        /// From.
+        /// The source folder.
         folder: FolderId,
-        /// Which.
         uids: UidSet,
-        /// Full name of the target.
+        /// The full name of the target folder.
         to: String,
     },
-    /// Removes items with \Deleted → [`Response::Expunged`].
+    /// Expunges the items that have \Deleted. Returns [`Response::Expunged`].
     Expunge {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Only among these (UID EXPUNGE).
+        /// Restricts the request to these UIDs (UID EXPUNGE).
         uids: Option<UidSet>,
     },
-    /// Accepts a message for all its recipients in one step: into INBOXes, the rest into the spool.
-    /// Over-quota or missing mailboxes refuse the whole and are named → [`Response::Accepted`].
+    /// Accepts a message atomically for all recipients: it is delivered to the INBOX of local ones
+    /// and spooled for the rest. If a mailbox is missing or over quota, the whole request is
+    /// refused and the refusal identifies the mailbox. Returns [`Response::Accepted`].
     Deliver {
-        /// Envelope.
         envelope: Envelope,
-        /// Into mailboxes of this store; the same mailbox twice gets one copy.
+        /// The recipients in this store. A mailbox that is listed twice receives one copy.
         local: Vec<LocalRecipient>,
-        /// Into the spool.
+        /// The recipients for whom the message is spooled.
         relay: Vec<RelayRecipient>,
-        /// The message as it is to be stored, Received and Return-Path included.
+        /// The message as it is to be stored, including Received and Return-Path.
         message: Message,
     },
-    /// Records outcomes of a delivery attempt, by position in [`SpoolEntry::recipients`], sets when to
-    /// try next, and spools `report` (a DSN) in the same step. An entry without recipients is removed.
+    /// Atomically records the outcomes of a delivery attempt for the [`SpoolEntry::recipients`],
+    /// which are matched by address, schedules the next attempt and sends `dsn`. An entry without
+    /// remaining recipients is removed.
     SpoolUpdate {
-        /// Which entry.
         id: SpoolId,
-        /// Recipient address and outcome.
+        /// The outcome for each recipient address.
         outcomes: Vec<(String, SpoolOutcome)>,
-        /// Not to be tried before.
+        /// The earliest time of the next attempt.
         due: Timestamp,
-        /// A DSN for the sender, delivered like [`Request::Deliver`].
+        /// A DSN for the sender, which is delivered like [`Request::Deliver`].
         report: Option<Box<Report>>,
     },
-    /// Makes entries due by the time of the request. `None`: all.
+    /// Makes spool entries due at the time of the request.
     SpoolRetry {
-        /// Which.
+        /// The entry, or `None` for all entries.
         id: Option<SpoolId>,
     },
-    /// Takes an entry out of the spool without delivering it.
-    SpoolRemove {
-        /// Which.
-        id: SpoolId,
-    },
+    /// Removes an entry from the spool without delivering it.
+    SpoolRemove { id: SpoolId },
 
     // --- level 2 ---
-    /// [`Request::Deliver`] that takes effect once for each mailbox of `local`, and once for all of
-    /// `relay`, whatever request it comes with: remembered for 30 days. [`crate::Stores`] makes the
-    /// older form of it while the cluster's level is below [`Request::DELIVERIES_LEVEL`].
+    /// Like [`Request::Deliver`], but takes effect once per mailbox in `local` and once for all of
+    /// `relay`, regardless of the request id. Deliveries are deduplicated for 30 days.
+    /// [`crate::Stores`] downgrades the request below [`Request::DELIVERIES_LEVEL`].
     DeliverOnce {
-        /// Which delivery.
         delivery: DeliveryId,
-        /// Envelope.
         envelope: Envelope,
-        /// Into mailboxes of this store; the same mailbox twice gets one copy.
+        /// The recipients in this store. A mailbox that is listed twice receives one copy.
         local: Vec<LocalRecipient>,
-        /// Into the spool.
+        /// The recipients for whom the message is spooled.
         relay: Vec<RelayRecipient>,
-        /// The message as it is to be stored, Received and Return-Path included.
+        /// The message as it is to be stored, including Received and Return-Path.
         message: Message,
     },
-    /// A step of the move of a mailbox to another store; changes.
+    /// Applies one step of a mailbox move. This is a write request.
     Moving(MoveStep),
-    /// What such a move reads → [`Response::Exported`].
+    /// Reads data for a mailbox move. Returns [`Response::Exported`].
     Export(Export),
 
     // --- level 4 ---
-    /// Removes items whatever their flags, all or none → [`Response::Expunged`]; missing uids are ignored. Not asked for
-    /// while [`crate::Stores::level`] is below [`Request::REMOVE_LEVEL`].
-    Remove {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Where.
-        folder: FolderId,
-        /// Which.
-        uids: UidSet,
-    },
+    /// Expunges items atomically, regardless of their flags, and ignores UIDs that do not exist. It
+    /// must not be sent while [`crate::Stores::level`] is below [`Request::REMOVE_LEVEL`]. Returns
+    /// [`Response::Expunged`].
+    Remove { mailbox: MailboxId, folder: FolderId, uids: UidSet },
 
     // --- level 6 ---
-    /// [`Request::CreateMailbox`] whose folders have UIDVALIDITYs from the present time on: a mailbox that begins anew because
-    /// its store was lost must not have UIDs that programs know from the old one. [`crate::Stores`] makes it of the older form
-    /// from [`Request::BEGIN_LEVEL`] on.
+    /// Like [`Request::CreateMailbox`], but seeds the UIDVALIDITY values from the current time. A
+    /// mailbox that is re-created after the loss of its store must not reuse UIDs that clients know
+    /// from the old one. [`crate::Stores`] upgrades the older request from
+    /// [`Request::BEGIN_LEVEL`].
     BeginMailbox {
-        /// Id of the owner.
+        /// The id of the owner.
         mailbox: MailboxId,
-        /// Limits.
         quota: Quota,
     },
-    /// [`Request::RemoveFolder`] that takes the same time for any folder: it is gone at once, and its items are erased in portions
-    /// by [`Request::Sweep`]. [`crate::Stores`] makes it of the older form from [`Request::SWEEP_LEVEL`] on.
+    /// Like [`Request::RemoveFolder`], but in constant time: the folder disappears at once, and
+    /// [`Request::Sweep`] erases its items in batches. [`crate::Stores`] upgrades the older request
+    /// from [`Request::SWEEP_LEVEL`].
     DiscardFolder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Full name.
+        /// The full name.
         name: String,
     },
-    /// [`Request::RemoveMailbox`] in the same way.
-    DiscardMailbox {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// Erases a portion of what was discarded → [`Response::More`]. The leader of the store asks for it by itself.
+    /// Like [`Request::RemoveMailbox`], but leaves the items for [`Request::Sweep`] to erase.
+    DiscardMailbox { mailbox: MailboxId },
+    /// Erases a batch of discarded data. The leader issues this request itself. Returns
+    /// [`Response::More`].
     Sweep,
-    /// Moves a portion of a mailbox to another one in the same store, with flags and dates, whatever the quota there →
-    /// [`Response::More`]. With the last one the mailbox is gone, and none of its id is made here any more.
+    /// Transfers a batch of a mailbox's items to another mailbox in the same store, preserving
+    /// flags and dates and ignoring the target's quota. The last batch deletes the source, which
+    /// can then never be created again in this store. Returns [`Response::More`].
     HandOver {
-        /// Whose.
+        /// The source mailbox.
         mailbox: MailboxId,
-        /// Who gets it.
+        /// The transfer target.
         to: MailboxId,
-        /// Full name of the folder there that gets all folders of the mailbox.
+        /// The full name of the folder in the target under which all source folders are placed.
         under: String,
     },
 
-    // --- level 7; all of them read ---
-    /// Flags of items, ascending by uid, at most [`Request::MAX_MARKS`] at once (repeat from the last uid + 1 when `more` is
-    /// set) → [`Response::Marks`]. From memory. [`crate::Stores`] makes [`Request::Items`] of it below [`Request::SORT_LEVEL`],
-    /// so that the answer may be [`Response::Items`].
+    // --- level 7: reads ---
+    /// Fetches the flags of up to [`Request::MAX_FLAG_ITEMS`] items from the cache, in ascending
+    /// UID order. If `more` is set, the caller continues after the last UID. Returns
+    /// [`Response::Flags`]. Below [`Request::SORT_LEVEL`], [`crate::Stores`] downgrades the request
+    /// to [`Request::Items`], so the response may be [`Response::Items`].
     Marks {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which; missing uids are left out.
+        /// The items to fetch. UIDs that do not exist are omitted.
         uids: UidSet,
     },
-    /// Uids in another order → [`Response::Sorted`]. Not asked for while [`crate::Stores::level`] is below
-    /// [`Request::SORT_LEVEL`].
+    /// Sorts items. It must not be sent while [`crate::Stores::level`] is below
+    /// [`Request::SORT_LEVEL`]. Returns [`Response::Sorted`].
     Sort {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which; missing uids are left out.
+        /// The items to sort. UIDs that do not exist are omitted.
         uids: UidSet,
-        /// The first one counts most.
+        /// The sort keys, most significant first.
         keys: Vec<SortKey>,
     },
-    /// Uids as conversations → [`Response::Threads`]. From the same level on.
+    /// Threads items. It requires [`Request::SORT_LEVEL`]. Returns [`Response::Threads`].
     Thread {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which; missing uids are left out.
+        /// The items to thread. UIDs that do not exist are omitted.
         uids: UidSet,
-        /// How they are found.
         how: Threading,
     },
-    /// Keywords that items of a folder have, sorted → [`Response::Keywords`]. Not asked for while [`crate::Stores::level`] is
-    /// below [`Request::FOLDERS_LEVEL`].
-    Keywords {
-        /// Whose.
-        mailbox: MailboxId,
-        /// Where.
-        folder: FolderId,
-    },
+    /// Lists the keywords in use in a folder, sorted. It must not be sent while
+    /// [`crate::Stores::level`] is below [`Request::FOLDERS_LEVEL`]. Returns
+    /// [`Response::Keywords`].
+    Keywords { mailbox: MailboxId, folder: FolderId },
 
-    // --- level 7 as well; these change something ---
-    /// [`Request::CreateFolder`], [`Request::RenameFolder`] and [`Request::DiscardFolder`] with names of up to 64 levels, and with a
-    /// memory: a folder that was removed and is made again is subscribed and has its use as before. [`crate::Stores`] makes it of
-    /// the older forms from [`Request::FOLDERS_LEVEL`] on.
-    ChangeFolder {
-        /// Whose.
-        mailbox: MailboxId,
-        /// How.
-        change: FolderChange,
-    },
-    /// [`Request::Copy`] that a full mailbox may do as well: the bytes are stored once. No message is in a full mailbox more than
-    /// [`Request::MAX_COPIES`] times by it. [`crate::Stores`] makes it of the older form from [`Request::FOLDERS_LEVEL`] on.
+    // --- level 7: writes ---
+    /// Like [`Request::CreateFolder`], [`Request::RenameFolder`] and [`Request::DiscardFolder`],
+    /// but allows names of up to 64 levels, and restores the subscription and special use of a
+    /// folder that is deleted and created again. [`crate::Stores`] upgrades the older requests from
+    /// [`Request::FOLDERS_LEVEL`].
+    ChangeFolder { mailbox: MailboxId, change: FolderChange },
+    /// Like [`Request::Copy`], but also allowed over quota, because the body is stored once. Over
+    /// quota, it creates at most [`Request::MAX_COPIES`] instances of a message. [`crate::Stores`]
+    /// upgrades the older request from [`Request::FOLDERS_LEVEL`].
     CopyWithin {
-        /// Whose.
         mailbox: MailboxId,
-        /// From.
+        /// The source folder.
         folder: FolderId,
-        /// Which.
         uids: UidSet,
-        /// Full name of the target.
+        /// The full name of the target folder.
         to: String,
     },
 
     // --- level 9 ---
-    /// [`Request::DeliverOnce`] that says into which folder of each mailbox the message goes. [`crate::Stores`] makes the older form of it
-    /// below [`Request::PLACES_LEVEL`].
+    /// Like [`Request::DeliverOnce`], but specifies the folders in each mailbox. [`crate::Stores`]
+    /// downgrades the request below [`Request::DELIVER_TO_LEVEL`].
     DeliverTo {
-        /// Which delivery.
         delivery: DeliveryId,
-        /// Envelope.
         envelope: Envelope,
-        /// Into mailboxes of this store; one copy for each folder of a mailbox.
+        /// The recipients in this store. Each folder of a mailbox receives one copy.
         local: Vec<Placed>,
-        /// Into the spool.
+        /// The recipients for whom the message is spooled.
         relay: Vec<RelayRecipient>,
-        /// The message as it is to be stored, Received and Return-Path included.
+        /// The message as it is to be stored, including Received and Return-Path.
         message: Message,
     },
 
-    // --- level 10: not asked for while [`crate::Stores::level`] is below [`Request::OBJECTS_LEVEL`] ---
-    /// Calendars, lists of tasks, address books and notebooks → [`Response::ObjectFolders`]. Reads.
+    // --- level 10: must not be sent below `Request::OBJECTS_LEVEL` ---
+    /// Lists calendars, task lists, address books and notebooks. Returns
+    /// [`Response::ObjectFolders`].
     ObjectFolders {
-        /// Whose.
         mailbox: MailboxId,
-        /// Whose own properties are told besides those for everybody.
+        /// The user whose own properties are returned in addition to the shared ones.
         viewer: Option<MailboxId>,
     },
-    /// Objects of a folder by name → [`Response::Objects`]. Reads.
+    /// Fetches objects of a folder, sorted by name. Returns [`Response::Objects`].
     Objects {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Which.
         which: Which,
-        /// Only those with a name behind this one; empty: from the first on.
+        /// The exclusive start name. An empty string starts at the first object.
         after: String,
-        /// With their bytes.
+        /// Whether to include the content of the objects.
         content: bool,
     },
-    /// What changed in a folder of objects → [`Response::ObjectChanges`], or [`Refusal::Forgotten`]. Reads.
+    /// Fetches the changes in an object folder. Returns [`Response::ObjectChanges`] or
+    /// [`Refusal::StateTooOld`].
     ObjectChanges {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// After this modseq; 0: all that is there.
+        /// The exclusive start modseq. 0 returns all existing objects.
         since: ModSeq,
-        /// About so many at once.
+        /// The approximate page size.
         limit: u32,
     },
-    /// Changes events, tasks, notes, contacts or their folders.
-    ChangeObjects {
-        /// Whose.
-        mailbox: MailboxId,
-        /// How.
-        change: ObjectChange,
-    },
+    /// Modifies events, tasks, notes, contacts or their folders.
+    ChangeObjects { mailbox: MailboxId, change: ObjectChange },
 
-    // --- level 11: not asked for while [`crate::Stores::level`] is below [`Request::EMAILS_LEVEL`] ---
-    /// Asks about emails → [`Response::Emails`]. Reads, after the leader has given ids to items that have none.
+    // --- level 11: must not be sent below `Request::EMAILS_LEVEL` ---
+    /// Reads emails, after the leader has assigned ids to items that have none. Returns
+    /// [`Response::Emails`].
     Emails {
-        /// Whose.
         mailbox: MailboxId,
-        /// Nothing of other folders shows.
+        /// The visible folders. The response reveals nothing about other folders.
         among: Among,
-        /// What.
         question: EmailQuestion,
     },
-    /// Changes emails → [`Response::Emails`].
-    ChangeEmails {
-        /// Whose.
-        mailbox: MailboxId,
-        /// How.
-        change: EmailChange,
-    },
+    /// Modifies emails. Returns [`Response::Emails`].
+    ChangeEmails { mailbox: MailboxId, change: EmailChange },
 
-    // --- level 11, in a named store: not asked for while [`crate::Stores::level`] is below [`crate::Submission::LEVEL`] ---
-    /// Messages that users have handed in → [`Response::Submissions`]. Reads.
+    // --- level 11, addressed to a specific store: must not be sent below `Submission::LEVEL` ---
+    /// Lists submissions. Returns [`Response::Submissions`].
     Submissions(crate::WhichSubmissions),
-    /// Hands one in, lets it go or calls it back → [`Response::Submissions`].
+    /// Adds, releases or cancels a submission. Returns [`Response::Submissions`].
     ChangeSubmission(crate::SubmissionChange),
 
-    // --- level 12, in a named store: not asked for while [`crate::Stores::level`] is below [`crate::ARCHIVE_LEVEL`] ---
-    /// A request whose messages go into the archive in the same step, unless it is refused. [`crate::Stores`] makes it.
+    // --- level 12, addressed to a specific store: must not be sent below `ARCHIVE_LEVEL` ---
+    /// Wraps a request so that its messages are archived in the same command, unless it is refused.
+    /// [`crate::Stores`] adds this wrapper.
     Archived {
-        /// What accepts them.
+        /// The request that accepts the messages.
         request: Box<Request>,
-        /// Which of them.
+        /// The messages to archive.
         filings: Vec<crate::Filing>,
     },
-    /// Asks about the archive → [`Response::Archive`]. Reads.
+    /// Reads the archive. Returns [`Response::Archive`].
     Archive(crate::ArchiveQuestion),
-    /// Erases from it, or moves a volume of it.
+    /// Erases from the archive, or seals, closes or moves a volume.
     ChangeArchive(crate::ArchiveChange),
 
-    // --- level 12: not asked for while [`crate::Stores::level`] is below [`Request::BIN_LEVEL`] ---
-    /// A request that moves or deletes, with a trail of that; what it deletes goes into the bin. [`crate::Stores`] makes it of such
-    /// requests.
+    // --- level 12: must not be sent below `Request::RECOVERABLE_ITEMS_LEVEL` ---
+    /// Wraps a request that moves or deletes, so that it is recorded in the audit log and its
+    /// deleted items become recoverable. [`crate::Stores`] adds this wrapper.
     Act {
-        /// Who asks.
         by: Box<crate::Actor>,
-        /// What the bin of the mailbox keeps.
         keep: crate::Keep,
-        /// Has the answer.
+        /// The wrapped request, whose response is returned.
         request: Box<Request>,
     },
-    /// Asks about the bin or the trail → [`Response::Bin`]. Reads.
-    Bin {
-        /// Whose.
-        mailbox: MailboxId,
-        /// What.
-        question: crate::BinQuestion,
-    },
-    /// Takes something out of the bin, or does a chore for it.
-    ChangeBin {
-        /// Whose.
-        mailbox: MailboxId,
-        /// How.
-        change: crate::BinChange,
-    },
+    /// Reads recoverable items or the audit log. Returns [`Response::Recoverable`].
+    Bin { mailbox: MailboxId, question: crate::BinQuestion },
+    /// Recovers or purges recoverable items, or performs their maintenance.
+    ChangeBin { mailbox: MailboxId, change: crate::BinChange },
 }
 
-/// What [`Request::ChangeFolder`] does.
+/// The operations of [`Request::ChangeFolder`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum FolderChange {
-    /// Makes a folder and its missing parents → [`Response::Folder`].
+    /// Creates a folder and its missing parents. Returns [`Response::Folder`].
     Create {
-        /// Full name.
+        /// The full name.
         name: String,
-        /// What for.
+        /// The special use.
         purpose: FolderUse,
     },
-    /// Renames a folder with all below it.
+    /// Renames a folder with its subfolders.
     Rename {
-        /// Full name now.
+        /// The current full name.
         from: String,
-        /// Full name then.
+        /// The new full name.
         to: String,
     },
-    /// Removes a folder; its items are erased later.
+    /// Deletes a folder. Its items are erased later.
     Discard {
-        /// Full name.
+        /// The full name.
         name: String,
     },
 }
 
 impl Request {
-    /// Mailboxes that it is about: they are all in one store. Empty for what is about a spool.
+    /// Returns the mailboxes that the request concerns, which must all be in one store. The list is
+    /// empty for requests that are addressed to a store, such as spool requests.
     pub fn mailboxes(&self) -> Vec<MailboxId> {
         match self {
             Self::Folders { mailbox }
@@ -578,7 +474,7 @@ impl Request {
             | Self::SpoolUpdate { .. }
             | Self::SpoolRetry { .. }
             | Self::SpoolRemove { .. }
-            // they are for a named store
+            // These requests are addressed to a specific store.
             | Self::Sweep
             | Self::Submissions(_)
             | Self::Archive(_)
@@ -589,61 +485,64 @@ impl Request {
         }
     }
 
-    /// Level of the cluster from which on deliveries are remembered.
+    /// The minimum cluster level for the deduplication of deliveries.
     pub const DELIVERIES_LEVEL: u32 = 2;
-    /// Level of the cluster from which on [`Request::Remove`] is known.
+    /// The minimum cluster level for [`Request::Remove`].
     pub const REMOVE_LEVEL: u32 = 4;
-    /// Level of the cluster from which on [`Request::BeginMailbox`] is known.
+    /// The minimum cluster level for [`Request::BeginMailbox`].
     pub const BEGIN_LEVEL: u32 = 6;
-    /// Level of the cluster from which on [`Request::Sweep`] and what it follows are known.
+    /// The minimum cluster level for [`Request::Sweep`] and the discard requests.
     pub const SWEEP_LEVEL: u32 = 6;
-    /// Level of the cluster from which on [`Request::Marks`], [`Request::Sort`] and [`Request::Thread`] are known.
+    /// The minimum cluster level for [`Request::FetchFlags`], [`Request::Sort`] and
+    /// [`Request::Thread`].
     pub const SORT_LEVEL: u32 = 7;
-    /// Most items in one [`Response::Marks`].
+    /// The maximum number of items in one [`Response::Flags`].
     pub const MAX_MARKS: usize = 20_000;
-    /// Level of the cluster from which on [`Request::ChangeFolder`], [`Request::CopyWithin`] and [`Request::Keywords`] are known.
+    /// The minimum cluster level for [`Request::ChangeFolder`], [`Request::CopyWithin`] and
+    /// [`Request::Keywords`].
     pub const FOLDERS_LEVEL: u32 = 7;
-    /// Level of the cluster from which on [`Request::DeliverTo`] is known.
+    /// The minimum cluster level for [`Request::DeliverTo`].
     pub const PLACES_LEVEL: u32 = 9;
-    /// Level of the cluster from which on there are events, tasks, notes and contacts.
+    /// The minimum cluster level for events, tasks, notes and contacts.
     pub const OBJECTS_LEVEL: u32 = 10;
-    /// Level of the cluster from which on there are emails, threads and uploads.
+    /// The minimum cluster level for emails, threads and uploads.
     pub const EMAILS_LEVEL: u32 = 11;
-    /// Most objects in one [`Response::Objects`], and about as many in one [`Response::ObjectChanges`].
+    /// The maximum number of objects in one [`Response::Objects`], and the approximate maximum in
+    /// one [`Response::ObjectChanges`].
     pub const MAX_OBJECTS: usize = 5000;
-    /// Bytes of objects in one [`Response::Objects`]; a larger one comes alone.
+    /// The maximum size of the content in one [`Response::Objects`]. A larger object is returned
+    /// alone.
     pub const MAX_CONTENT: usize = 4 << 20;
-    /// How often a message may be in a mailbox that is full.
+    /// The maximum number of instances of one message that copying may create in a mailbox that is
+    /// over quota.
     pub const MAX_COPIES: u32 = 4;
-    /// Most items in one [`Response::Items`].
+    /// The maximum number of items in one [`Response::Items`].
     pub const MAX_ITEMS: usize = 1000;
-    /// Most items that one request may flag, copy, move or expunge; more are refused with
-    /// [`Refusal::Limit`], and whoever asks does it in portions.
+    /// The maximum number of items that one request may flag, copy, move or expunge. A larger
+    /// request is refused with [`Refusal::Limit`], so the caller must split it into batches.
     pub const MAX_CHANGED: usize = 20_000;
-    /// Most messages in one [`Request::Append`].
+    /// The maximum number of messages in one [`Request::Append`].
     pub const MAX_MESSAGES: usize = 1000;
-    /// After so many changed items [`Response::Changes`] stops at a modseq and is repeated from there.
+    /// The number of changed items after which [`Response::Changes`] stops at a modseq boundary,
+    /// from which the caller continues.
     pub const MAX_CHANGES: usize = 20_000;
 }
 
 /// A message to append.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NewItem {
-    /// The message.
     pub message: Message,
-    /// Its flags.
     pub flags: Flags,
     /// INTERNALDATE.
     pub received: Timestamp,
 }
 
-/// A delivery report that goes out with a [`Request::SpoolUpdate`].
+/// A DSN that is sent with a [`Request::SpoolUpdate`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Report {
-    /// Into mailboxes of this store.
+    /// The recipients in this store.
     pub local: Vec<LocalRecipient>,
-    /// Into the spool, with the null sender.
+    /// The recipients for whom the DSN is spooled with the null sender.
     pub relay: Vec<RelayRecipient>,
-    /// The report.
     pub message: Message,
 }

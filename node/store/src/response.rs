@@ -1,4 +1,4 @@
-//! What a store answers, and what it tells without being asked.
+//! The responses, errors and change events of a store.
 
 use std::sync::Arc;
 
@@ -11,242 +11,232 @@ use crate::{
     Object, ObjectFolder, ObjectId, Quota, SpoolEntry, SpoolId, Uid, UidSet, Usage,
 };
 
-/// Answers, named by the requests.
+/// The response to a request. Each request documents the variant that it returns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
-    /// Done; nothing to say.
+    /// The request succeeded and returns no data.
     Done,
-    /// Folders sorted by name.
+    /// The folders, sorted by name.
     Folders(Vec<Folder>),
-    /// One folder.
     Folder(Folder),
-    /// All uids of a folder and the highest modseq at which that was true.
+    /// All UIDs of a folder.
     Uids {
-        /// The uids.
         uids: UidSet,
-        /// As of.
+        /// The modseq at which the set is complete.
         modseq: ModSeq,
     },
-    /// Items ascending by uid.
+    /// Items in ascending UID order.
     Items {
-        /// The items.
         items: Vec<Item>,
-        /// There are more.
+        /// More items follow.
         more: bool,
     },
-    /// Changes since a modseq. After many ([`Request::MAX_CHANGES`]) `modseq` is below the folder's
-    /// highest: the rest is asked for from there.
+    /// The changes since a modseq. If there are more than [`Request::MAX_CHANGES`], `modseq` is
+    /// below the folder's highest modseq and the caller continues from there.
     Changes {
-        /// Items added or changed, ascending by uid, without structure.
+        /// The added or changed items in ascending UID order, without structures.
         changed: Vec<Item>,
-        /// Uids that are gone.
+        /// The expunged UIDs.
         vanished: UidSet,
-        /// As of.
+        /// The modseq up to which the changes are complete.
         modseq: ModSeq,
     },
-    /// Bytes.
     Body(Bytes),
-    /// Matching uids and the highest modseq among them.
+    /// The result of a search.
     Found {
-        /// The uids.
+        /// The matching UIDs.
         uids: UidSet,
-        /// Highest modseq of a match, 0 if none.
+        /// The highest modseq of any match, or 0 if there is none.
         modseq: ModSeq,
     },
-    /// Use and limits.
     Quota {
-        /// Use.
         usage: Usage,
-        /// Limits.
         quota: Quota,
     },
-    /// Spool entries.
     Spool(Vec<SpoolEntry>),
-    /// Appended.
+    /// Messages were appended.
     Appended {
-        /// Folder it went to.
         folder: FolderId,
-        /// Its UIDVALIDITY.
         uid_validity: u32,
-        /// Uids, in the order of the messages.
+        /// The new UIDs, in the order of the messages.
         uids: Vec<Uid>,
     },
     /// Flags were changed.
     Flagged {
-        /// Items that were changed, as they are now, without structure.
+        /// The changed items in their new state, without structures.
         changed: Vec<Item>,
-        /// Items left alone because they had changed (UNCHANGEDSINCE).
+        /// The items that failed the UNCHANGEDSINCE test and were left unchanged.
         conflicting: UidSet,
     },
-    /// Copied or moved.
+    /// Items were copied or moved.
     Copied {
-        /// UIDVALIDITY of the target.
+        /// The UIDVALIDITY of the target folder.
         uid_validity: u32,
-        /// Source uid → target uid.
+        /// Pairs of source UID and target UID.
         uids: Vec<(Uid, Uid)>,
     },
-    /// Expunged.
+    /// Items were expunged.
     Expunged {
-        /// These are gone.
         uids: UidSet,
-        /// Modseq of the removal.
+        /// The modseq of the expunge.
         modseq: ModSeq,
     },
-    /// Accepted for all recipients.
+    /// The message was accepted for all recipients.
     Accepted {
-        /// Entry in the spool, if anything has to be relayed.
+        /// The spool entry, if the message has to be relayed.
         spool: Option<SpoolId>,
     },
-    /// Not done; nothing changed.
+    /// The request was refused, and nothing was changed.
     Refused(Refusal),
-    /// Level 2. State of a mailbox that leaves this store.
+    /// The state of an outgoing move. Requires level 2.
     Departure(Departure),
-    /// Level 2. Whether there is more to be removed: ask again.
+    /// Whether more work remains, in which case the caller repeats the request. Requires level 2.
     More(bool),
-    /// Level 2. What a move reads.
+    /// Data read for a mailbox move. Requires level 2.
     Exported(Exported),
-    /// Level 7. Flags of items.
+    /// The flags of items. Requires level 7.
     Marks {
-        /// Ascending by uid.
+        /// The items in ascending UID order.
         marks: Vec<MarkedItem>,
-        /// Keywords: see [`MarkedItem::words`].
+        /// The table of keyword sets that [`ItemFlags::keyword_set`] indexes.
         words: Arc<Vec<Vec<String>>>,
-        /// There are more.
+        /// More items follow.
         more: bool,
     },
-    /// Level 7. Uids in the order that was asked for.
+    /// The UIDs in the requested order. Requires level 7.
     Sorted(Vec<Uid>),
-    /// Level 7. Conversations: each message before those that answer it, with its depth. Uid 0 stands for a message that is not
-    /// there and that several others answer.
+    /// The messages with their thread depths, each before its replies. UID 0 stands for a missing
+    /// message that has several replies. Requires level 7.
     Threads(Vec<(Uid, u32)>),
-    /// Level 7. Keywords, sorted.
+    /// The keywords, sorted. Requires level 7.
     Keywords(Vec<String>),
-    /// Level 10. Folders of objects.
+    /// Object folders. Requires level 10.
     ObjectFolders(Vec<ObjectFolder>),
-    /// Level 10. Objects by name.
+    /// Objects, sorted by name. Requires level 10.
     Objects {
-        /// The objects.
         objects: Vec<Object>,
-        /// There are more behind the last one.
+        /// More objects follow.
         more: bool,
     },
-    /// Level 10. Changes of a folder of objects.
+    /// The changes in an object folder. Requires level 10.
     ObjectChanges {
-        /// Objects that were added or changed, without their bytes.
+        /// The added or changed objects, without content.
         changed: Vec<Object>,
-        /// Names that are gone.
+        /// The names of the deleted objects.
         removed: Vec<String>,
-        /// These are all up to here.
+        /// The modseq up to which the changes are complete.
         modseq: ModSeq,
-        /// There are more.
+        /// More changes follow.
         more: bool,
     },
-    /// Level 10. An object was stored.
+    /// An object was stored. Requires level 10.
     Stored {
-        /// Its id.
         id: ObjectId,
-        /// When it changed last.
+        /// The modseq of the object's last change.
         modseq: ModSeq,
-        /// When something changed that guests have to know.
+        /// The modseq of the last change that is relevant to attendees.
         schedule: ModSeq,
-        /// There was none of that name.
+        /// No object with this name existed.
         is_new: bool,
     },
-    /// Level 11. About emails.
+    /// The response to a request about emails. Requires level 11.
     Emails(Box<AsOf<EmailAnswer>>),
-    /// Level 11. Messages that users have handed in.
+    /// Submissions. Requires level 11.
     Submissions(Vec<crate::Submission>),
-    /// Level 12. About the archive.
+    /// The response to an archive query. Requires level 12.
     Archive(crate::ArchiveAnswer),
-    /// Level 12. About the bin or the trail.
+    /// The response to a request about recoverable items or the audit log. Requires level 12.
     Bin(crate::BinAnswer),
 }
 
-/// Why a request was not done.
+/// The reason why a request was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
-    /// No mailbox of that id in this store.
+    /// This store has no mailbox with the id.
     #[error("no such mailbox")]
     NoSuchMailbox(MailboxId),
-    /// No folder of that name or id.
+    /// No folder has the name or id.
     #[error("no such folder")]
     NoSuchFolder,
-    /// There is a folder of that name.
+    /// A folder with the name already exists.
     #[error("the folder exists already")]
     FolderExists,
-    /// The folder has folders below it, or is INBOX.
+    /// The folder has subfolders or is INBOX.
     #[error("the folder cannot be removed")]
     FolderInUse,
-    /// Empty, with an empty level or with control characters. Requests before level 7 say so of names that are too long, too.
+    /// The name is empty, has an empty level or contains control characters. Requests that predate
+    /// level 7 also report names that are too long in this way.
     #[error("the folder name is not allowed")]
     BadName,
-    /// These mailboxes are full.
+    /// These mailboxes are over quota.
     #[error("over quota")]
     OverQuota(Vec<MailboxId>),
-    /// No such item, body or spool entry.
+    /// The item, body or spool entry does not exist.
     #[error("not found")]
     NotFound,
     /// A limit of this API was exceeded; the text names it.
     #[error("limit exceeded: {0}")]
     Limit(String),
-    /// Level 2. The mailbox is on its way to another store: ask again in a moment.
+    /// The mailbox is being moved to another store. Retry shortly. Requires level 2.
     #[error("the mailbox is being moved at the moment")]
     Moving(MailboxId),
-    /// Level 2. The mailbox is in another store: ask the directory again.
+    /// The mailbox is in another store. Look it up in the directory again. Requires level 2.
     #[error("the mailbox is in store {}", to.0)]
     Moved {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where it went from here.
+        /// The store to which the mailbox moved from this one.
         to: GroupId,
     },
-    /// Level 2. A portion of a move that does not follow the last one, whose number this is.
+    /// An import step does not directly follow the last one, whose number is given. Requires
+    /// level 2.
     #[error("a portion after {0} is expected")]
     OutOfStep(u64),
-    /// Level 2. The move has come to its end, or is not at this step.
+    /// The move has ended or is not in a state that allows this step. Requires level 2.
     #[error("this move is over")]
     MoveOver,
-    /// Level 10. The condition of a change does not hold.
+    /// The precondition of a change does not hold. Requires level 10.
     #[error("it has changed meanwhile")]
     Changed,
-    /// Level 10. The object of this name has the same UID.
+    /// The object with this name has the same UID. Requires level 10.
     #[error("{0} has the same UID")]
     SameIdent(String),
-    /// Level 10. What changed since then is not known any more.
+    /// The changes since the given state are not available. Requires level 10.
     #[error("what has changed since then is forgotten")]
     Forgotten,
 }
 
 impl Refusal {
-    /// Whether the same request may be done elsewhere or later: such an answer is not remembered.
+    /// Returns whether the same request may succeed later or in another store. Such a refusal is
+    /// not cached.
     pub fn is_passing(&self) -> bool {
         matches!(self, Self::Moving(_) | Self::Moved { .. })
     }
 
     const UNFINISHED: &str = "time to read a folder; ask again, and it goes on from there";
 
-    /// Searching and sorting need texts of a whole folder, which take longer than one answer may. They are kept: whoever asks the same
-    /// again gets there.
+    /// Returns the refusal for a search or sort that timed out while loading the headers of a
+    /// folder. The loaded headers stay cached, so a retry makes progress.
     pub fn unfinished() -> Self {
         Self::Limit(Self::UNFINISHED.into())
     }
 
-    /// Whether it is [`Self::unfinished`].
+    /// Returns whether this is the refusal from [`Self::unfinished`].
     pub fn is_unfinished(&self) -> bool {
         matches!(self, Self::Limit(what) if what == Self::UNFINISHED)
     }
 }
 
-/// Why a call has no answer at all.
+/// An error that prevents a call from getting a response.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Not now: no majority, no leader, or the node is stopping. Repeat with the same request id.
+    /// There is no quorum or leader, or the node is shutting down. The call may have taken effect,
+    /// so retry with the same request id.
     #[error("the store is not available at the moment: {0}")]
     Unavailable(String),
-    /// Not now, and certainly not done: nobody who could do it was reached.
+    /// No node that could execute the call was reached, so it certainly has not taken effect.
     #[error("{0}")]
     OutOfReach(String),
-    /// The disk is full or failed. Reading may still work.
+    /// The disk is full or has failed. Reads may still work.
     #[error("the store's disk failed: {0}")]
     Storage(String),
     /// Stored bytes do not match their checksum.
@@ -254,25 +244,20 @@ pub enum StoreError {
     Damaged(String),
 }
 
-/// Something changed. Sent after the change is applied.
+/// A change notification, which is sent after the change has been applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
     /// Items of a folder were added, changed or removed.
     Folder {
-        /// Whose.
         mailbox: MailboxId,
-        /// Where.
         folder: FolderId,
-        /// Its highest modseq now.
+        /// The folder's new highest modseq.
         modseq: ModSeq,
     },
-    /// Folders of a mailbox were made, renamed, removed or (un)subscribed.
-    Folders {
-        /// Whose.
-        mailbox: MailboxId,
-    },
-    /// The spool has something new or newly due.
+    /// Folders of a mailbox were created, renamed, deleted, subscribed or unsubscribed.
+    Folders { mailbox: MailboxId },
+    /// The spool has an entry that is new or has become due.
     Spool,
-    /// Events were missed: whoever watches asks for changes of everything.
+    /// Events were missed, so subscribers must poll everything that they watch for changes.
     Missed,
 }

@@ -1,4 +1,4 @@
-//! Rows of the database as values, shared by the state machine and the readers.
+//! Database rows as Rust values, shared by the state machine and the readers.
 
 pub(crate) mod email;
 pub(crate) mod object;
@@ -9,7 +9,6 @@ use rusqlite::{CachedStatement, Connection, OptionalExtension, Row, params};
 
 use crate::{BodyHash, Flags, Folder, FolderId, FolderUse, Item, MailboxId, Quota, Usage};
 
-/// A mailbox.
 #[derive(Clone, Debug)]
 pub(crate) struct MailboxRow {
     pub row: i64,
@@ -18,7 +17,7 @@ pub(crate) struct MailboxRow {
     pub usage: Usage,
     pub modseq: u64,
     pub next_validity: u32,
-    /// It is about to be in another store: no changes.
+    /// The mailbox is read-only because it is about to switch to another store.
     pub frozen: bool,
 }
 
@@ -47,7 +46,7 @@ impl MailboxRow {
         })
     }
 
-    /// Writes everything back but the quota.
+    /// Saves the usage, the modseq and the next UIDVALIDITY.
     pub(crate) fn save(&self, db: &Connection) -> rusqlite::Result<()> {
         cached(
             db,
@@ -64,7 +63,7 @@ impl MailboxRow {
         Ok(())
     }
 
-    /// Counts items of a folder in.
+    /// Adds items of a folder to the quota usage, unless it is a recovery folder.
     pub(crate) fn count(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
         if !folder.is_sack() {
             self.usage.bytes += bytes;
@@ -72,7 +71,7 @@ impl MailboxRow {
         }
     }
 
-    /// Counts items of a folder out.
+    /// Subtracts items of a folder from the quota usage, unless it is a recovery folder.
     pub(crate) fn discount(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
         if !folder.is_sack() {
             self.usage.bytes = self.usage.bytes.saturating_sub(bytes);
@@ -80,7 +79,7 @@ impl MailboxRow {
         }
     }
 
-    /// Whether so much more would be too much.
+    /// Returns whether the additional bytes and items would exceed the quota.
     pub(crate) fn is_full(&self, bytes: u64, items: u64) -> bool {
         let above = |limit: Option<u64>, sum: u64| limit.is_some_and(|limit| sum > limit);
         above(self.quota.bytes, self.usage.bytes.saturating_add(bytes))
@@ -88,7 +87,7 @@ impl MailboxRow {
     }
 }
 
-/// A folder with what only the store needs to know of it.
+/// A folder with its store-internal state.
 #[derive(Clone, Debug)]
 pub(crate) struct FolderRow {
     pub folder: Folder,
@@ -118,7 +117,7 @@ impl FolderRow {
         Ok(row.filter(|row| row.folder.is_there()))
     }
 
-    /// The first folder with this use.
+    /// Returns the first folder with this special use.
     pub(crate) fn by_use(
         db: &Connection,
         mailbox: &MailboxRow,
@@ -135,7 +134,7 @@ impl FolderRow {
         Ok(rows.into_iter().find(|row| row.folder.is_there()))
     }
 
-    /// What a removed folder of this name left behind.
+    /// Returns the placeholder that a deleted folder with this name has left.
     pub(crate) fn left_of(
         db: &Connection,
         mailbox: &MailboxRow,
@@ -154,13 +153,14 @@ impl FolderRow {
         cached(db, &sql)?.query_row(params![mailbox.row, name], Self::read).optional()
     }
 
-    /// All folders of a mailbox and what is left of removed ones, sorted by name.
+    /// Returns all folders and placeholders of a mailbox, sorted by name.
     pub(crate) fn all(db: &Connection, mailbox: &MailboxRow) -> rusqlite::Result<Vec<Self>> {
         let sql = format!("SELECT {} FROM folders WHERE mailbox = ? ORDER BY name", Self::COLUMNS);
         cached(db, &sql)?.query_map([mailbox.row], Self::read)?.collect()
     }
 
-    /// A folder that was removed and is not erased yet, with the number of the mailbox that it was in.
+    /// Returns a discarded folder that has not been erased yet, with the row id of its former
+    /// mailbox.
     pub(crate) fn discarded(db: &Connection) -> rusqlite::Result<Option<(i64, Self)>> {
         let sql = format!(
             "SELECT {}, -mailbox FROM folders WHERE mailbox < 0 ORDER BY mailbox, name LIMIT 1",
@@ -189,7 +189,8 @@ impl FolderRow {
         })
     }
 
-    /// Writes the counters back; name, purpose and subscription are changed where they are changed.
+    /// Saves the counters. The name, special use and subscription are written by the operations
+    /// that change them.
     pub(crate) fn save(&self, db: &Connection) -> rusqlite::Result<()> {
         let folder = &self.folder;
         cached(
@@ -211,12 +212,11 @@ impl FolderRow {
         Ok(())
     }
 
-    /// Whether it is part of the bin: its items count for no quota.
+    /// Returns whether the folder holds recoverable items, which are exempt from the quota.
     pub(crate) fn is_sack(&self) -> bool {
         self.folder.purpose == FolderUse::Bin
     }
 
-    /// Counts an item in.
     pub(crate) fn count(&mut self, item: &ItemRow) {
         let folder = &mut self.folder;
         folder.exists += 1;
@@ -225,7 +225,6 @@ impl FolderRow {
         folder.size += u64::from(item.size);
     }
 
-    /// Counts an item out.
     pub(crate) fn discount(&mut self, item: &ItemRow) {
         let folder = &mut self.folder;
         folder.exists = folder.exists.saturating_sub(1);
@@ -235,7 +234,6 @@ impl FolderRow {
     }
 }
 
-/// An item.
 #[derive(Clone, Debug)]
 pub(crate) struct ItemRow {
     pub uid: u32,
@@ -245,7 +243,7 @@ pub(crate) struct ItemRow {
     pub received: Timestamp,
     pub sent: Option<i64>,
     pub body: i64,
-    /// Joined by spaces, which a keyword cannot contain.
+    /// The keywords joined by spaces, which a keyword cannot contain.
     pub keywords: Option<String>,
 }
 
@@ -294,7 +292,7 @@ impl ItemRow {
         Flags { system: self.flags, keywords }
     }
 
-    /// What others get to see.
+    /// Converts the row to the public type.
     pub(crate) fn into_item(self, body: BodyHash) -> Item {
         Item {
             uid: self.uid,
@@ -308,12 +306,12 @@ impl ItemRow {
     }
 }
 
-/// Keywords as the column has them.
+/// Splits the value of the keywords column.
 pub(crate) fn keywords(joined: &str) -> Vec<String> {
     joined.split(' ').filter(|word| !word.is_empty()).map(Into::into).collect()
 }
 
-/// The hash of a body by its row.
+/// Returns the hash of a body by its row id.
 pub(crate) fn body_hash(db: &Connection, body: i64) -> Result<BodyHash, MachineError> {
     cached(db, "SELECT hash FROM bodies WHERE id = ?")?
         .query_row([body], |row| row.get(0).map(BodyHash))
@@ -321,17 +319,17 @@ pub(crate) fn body_hash(db: &Connection, body: i64) -> Result<BodyHash, MachineE
         .ok_or_else(|| MachineError::Corrupt(format!("bodies: no row {body}")))
 }
 
-/// A statement that is prepared once.
+/// Returns a cached prepared statement.
 pub(crate) fn cached<'a>(db: &'a Connection, sql: &str) -> rusqlite::Result<CachedStatement<'a>> {
     db.prepare_cached(sql)
 }
 
-/// SQLite's integers are signed; ours never reach the upper half.
+/// Converts a value to SQLite's signed integer type. The store's values never exceed `i64::MAX`.
 pub(crate) fn signed(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
-/// The other way.
+/// Converts a value from SQLite's signed integer type.
 pub(crate) fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
@@ -351,7 +349,7 @@ const PURPOSES: [FolderUse; 12] = [
     FolderUse::Bin,
 ];
 
-/// Number of a purpose in the database.
+/// Returns the database value of a special use.
 pub(crate) fn purpose_number(purpose: FolderUse) -> u8 {
     PURPOSES.iter().position(|known| *known == purpose).unwrap_or(0) as u8
 }

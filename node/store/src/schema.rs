@@ -1,9 +1,10 @@
-//! Tables of a store's database. Columns that are read together stand together; what is big or seldom
-//! read (structures, small bodies) has a table of its own, so that scans over items stay short.
+//! The schema of a store's database. Columns that are read together share a table. Large or rarely
+//! read data, such as structures and inline bodies, has its own table, which keeps scans over items
+//! fast.
 
 use posthouse_cluster::sqlite::Migration;
 
-/// Steps of the schema; never edited once released, only added to.
+/// The schema migrations. A released migration is never edited, and new ones are only appended.
 pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Changes(STEP_1),
     Migration::Changes(STEP_2),
@@ -121,7 +122,7 @@ CREATE TABLE requests (
 );
 ";
 
-/// Moves of mailboxes between stores.
+/// Adds mailbox moves between stores.
 const STEP_2: &str = "
 ALTER TABLE mailboxes ADD COLUMN frozen INTEGER NOT NULL DEFAULT 0;
 -- the mailbox that a request was about, if it was one
@@ -158,7 +159,7 @@ CREATE TABLE arriving_folders (
 );
 ";
 
-/// Deliveries that take effect once.
+/// Adds the deduplication of deliveries.
 const STEP_3: &str = "
 ALTER TABLE spool ADD COLUMN delivery BLOB;
 
@@ -178,12 +179,12 @@ CREATE TABLE days (
 );
 ";
 
-/// Keywords that are in use, without a look at all items.
+/// Adds an index that lists the keywords in use without scanning all items.
 const STEP_4: &str = "
 CREATE INDEX items_by_keywords ON items (folder, keywords) WHERE keywords IS NOT NULL;
 ";
 
-/// Events, tasks, notes and contacts.
+/// Adds events, tasks, notes and contacts.
 const STEP_5: &str = "
 -- one row for each name in a folder; removed ones stay until the horizon of the folder passes them
 CREATE TABLE objects (
@@ -220,7 +221,8 @@ CREATE TABLE properties (
 ) WITHOUT ROWID;
 ";
 
-/// Emails, threads, uploads and submissions. Empty until all replicas know them.
+/// Adds emails, threads, uploads and submissions. The tables stay empty until all replicas support
+/// them.
 const STEP_6: &str = "
 CREATE TABLE email_mailboxes (
     mailbox         INTEGER PRIMARY KEY,
@@ -331,7 +333,7 @@ CREATE INDEX submissions_held ON submissions (send_at) WHERE status = 0;
 CREATE INDEX submissions_ended ON submissions (ended) WHERE ended IS NOT NULL;
 ";
 
-/// The bin and the trail. Empty until all replicas know them.
+/// Adds recoverable items and the audit log. They stay empty until all replicas support them.
 const STEP_7: &str = "
 -- the folders that bins consist of
 CREATE INDEX sacks ON folders (mailbox) WHERE purpose = 11;

@@ -1,41 +1,35 @@
-//! What people say about their mail by sorting it, whichever protocol they do it with: what comes into the folder for spam, what comes out
-//! of it, and what gets a keyword that says so. Deliveries, imports and moves of mailboxes say nothing.
+//! Derives spam training feedback from user actions in any protocol: moving messages into or out of
+//! the Junk folder, and setting a spam keyword. Deliveries, imports and mailbox moves produce no
+//! feedback.
 
 use crate::{
     Edit, EmailAnswer, EmailChange, FlagChange, FolderId, MailboxId, Request, Response, Uid,
 };
 
-/// Messages that somebody has sorted.
+/// Messages that a user has moved or marked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sorted {
-    /// Whose they are.
     pub mailbox: MailboxId,
-    /// How.
     pub way: Way,
-    /// Where they are now.
+    /// The UIDs of the messages after the action.
     pub uids: Vec<Uid>,
 }
 
-/// How messages were sorted.
+/// A user action that may classify messages as spam or not spam.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// Into another folder.
+    /// The messages were moved or copied to another folder.
     Moved {
-        /// Where they were.
+        /// The source folder.
         from: FolderId,
-        /// Full name of the folder where they are.
+        /// The full name of the target folder.
         to: String,
     },
-    /// With a keyword.
-    Marked {
-        /// Where they are.
-        folder: FolderId,
-        /// That they are spam, or that they are not.
-        is_spam: bool,
-    },
+    /// The messages were marked with a keyword.
+    Marked { folder: FolderId, is_spam: bool },
 }
 
-/// Keywords of the programs that people use.
+/// Returns whether a keyword that common mail clients use marks a message as spam or as not spam.
 fn verdict(keyword: &str) -> Option<bool> {
     match keyword.to_ascii_lowercase().as_str() {
         "$junk" | "junk" => Some(true),
@@ -45,7 +39,7 @@ fn verdict(keyword: &str) -> Option<bool> {
 }
 
 impl Sorted {
-    /// What a request would say if it succeeds.
+    /// Returns the action that a request represents if it succeeds.
     pub(crate) fn by(request: &Request) -> Option<(MailboxId, Way)> {
         match request {
             Request::Copy { mailbox, folder, to, .. }
@@ -63,7 +57,7 @@ impl Sorted {
         }
     }
 
-    /// What the keywords of each edit of emails say.
+    /// Returns the spam verdict of the keywords in each email edit.
     pub(crate) fn verdicts(request: &Request) -> Option<(MailboxId, Vec<Option<bool>>)> {
         let Request::ChangeEmails { mailbox, change: EmailChange::Edit { edits, .. } } = request
         else {
@@ -77,7 +71,7 @@ impl Sorted {
         Some((*mailbox, edits.iter().map(|(_, edit)| of(edit)).collect()))
     }
 
-    /// What those edits have sorted.
+    /// Returns the feedback from the edits that succeeded.
     pub(crate) fn of_edits(
         (mailbox, verdicts): (MailboxId, Vec<Option<bool>>),
         answer: &Response,
@@ -101,7 +95,7 @@ impl Sorted {
         all
     }
 
-    /// The same with the messages that an answer names.
+    /// Combines an action with the UIDs in its response.
     pub(crate) fn of((mailbox, way): (MailboxId, Way), answer: &Response) -> Option<Self> {
         let uids: Vec<Uid> = match answer {
             Response::Copied { uids, .. } => uids.iter().map(|(_, now)| *now).collect(),

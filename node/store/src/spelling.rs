@@ -1,8 +1,9 @@
-//! Folder names as programs write them, and as they are stored.
+//! Maps the folder names that clients send to the stored names.
 //!
-//! The same letter can be written in several ways: a Mac sends `é` as `e` and an accent, others as one letter. Names are compared in
-//! the composed form (NFC), new ones are stored in it, and old ones keep theirs. All of that is done by whoever proposes a change,
-//! never while it is applied: what Unicode says about letters changes from release to release.
+//! The same character can be encoded in several ways: macOS sends `é` as `e` with a combining
+//! accent, while other systems send one code point. Names are compared in NFC and new names are
+//! stored in NFC, but existing names keep their form. The proposer performs this mapping, never the
+//! state machine, because Unicode data changes between releases.
 
 use rusqlite::Connection;
 use unicode_normalization::UnicodeNormalization as _;
@@ -18,7 +19,8 @@ fn composed(name: &str) -> String {
     name.nfc().collect()
 }
 
-/// The folder of this name. Of two that differ only in how their letters are composed, the one that is written just so.
+/// Returns the folder with this name. If two names differ only in normalisation, the exact match is
+/// preferred.
 pub(crate) fn find(
     db: &Connection,
     mailbox: &MailboxRow,
@@ -36,7 +38,8 @@ pub(crate) fn find(
         .find(|row| composed(&row.folder.name) == wanted))
 }
 
-/// How a new folder is stored: below one that is there in its spelling, else composed.
+/// Returns the name under which a new folder is stored. An existing ancestor keeps its stored form,
+/// and the rest is in NFC.
 fn place(db: &Connection, mailbox: &MailboxRow, name: &str) -> rusqlite::Result<String> {
     if name.is_ascii() {
         return Ok(name.to_owned());
@@ -50,7 +53,7 @@ fn place(db: &Connection, mailbox: &MailboxRow, name: &str) -> rusqlite::Result<
     Ok(composed(name))
 }
 
-/// Whether [`settle`] can change anything about a request.
+/// Returns whether [`normalise_request`] may modify the request.
 pub(crate) fn matters(request: &Request) -> bool {
     let is_foreign = |name: &String| !name.is_ascii();
     match request {
@@ -75,7 +78,8 @@ pub(crate) fn matters(request: &Request) -> bool {
     }
 }
 
-/// Writes the names in a request as they are stored, and gives a new folder the use that its name tells.
+/// Replaces the names in a request with their stored forms, and gives a new folder the special use
+/// that its name implies.
 pub(crate) fn settle(
     db: &Connection,
     mailbox: &MailboxRow,
@@ -106,7 +110,7 @@ pub(crate) fn settle(
         Request::RenameFolder { from, to, .. }
         | Request::ChangeFolder { change: FolderChange::Rename { from, to }, .. } => {
             known(from)?;
-            // a folder may be given the composed form of its own name
+            // A folder may be renamed to the NFC form of its own name.
             *to = match find(db, mailbox, to)? {
                 Some(there) if there.folder.name != *from => there.folder.name,
                 _ => place(db, mailbox, to)?,
@@ -127,7 +131,7 @@ pub(crate) fn settle(
         Request::Subscribe { name, .. } => {
             let before = name.clone();
             known(name)?;
-            // what is left of a removed folder is called as that was
+            // A placeholder has the same stored name as its deleted folder.
             if *name == before && FolderRow::left_of(db, mailbox, name)?.is_none() {
                 *name = composed(name);
             }

@@ -1,4 +1,4 @@
-//! The handle that protocols use.
+//! The handle to one store on this node, which the protocols use.
 
 mod emails;
 mod fetch;
@@ -47,10 +47,11 @@ pub use totals::Totals;
 use words::FullText;
 pub(crate) use words::Neighbours;
 
-/// Change events that a receiver may lag behind.
+/// The number of change events by which a receiver may lag.
 pub(crate) const EVENTS: usize = 4096;
 
-/// Named points at which tests end the process; in the order in which a delivery passes them.
+/// The fail points at which tests terminate the process, in the order in which a delivery passes
+/// them.
 pub const FAIL_POINTS: &[&str] = &[
     "store-body-written",
     "store-body-synced",
@@ -60,16 +61,16 @@ pub const FAIL_POINTS: &[&str] = &[
     "store-answered",
 ];
 
-/// How to open a store.
+/// The options for opening a store.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// Its group.
+    /// The Raft group of the store.
     pub group: GroupId,
-    /// Its folder: database and body log.
+    /// The directory that holds the database and the body log.
     pub folder: PathBuf,
-    /// If new: this node is its only member.
+    /// Whether a new store starts with this node as its only member.
     pub bootstrap: bool,
-    /// Threads that read the index.
+    /// The number of database reader threads.
     pub readers: usize,
 }
 
@@ -79,11 +80,11 @@ pub struct Store {
     inner: Arc<Inner>,
 }
 
-/// Why an attempt at this node has no answer.
+/// An error from attempting a call on this node.
 pub(crate) enum Miss {
-    /// Certainly not done here; who leads, where known.
+    /// This node is not the leader, so the call has not taken effect. The value is the leader, if
+    /// known.
     NotLeader(Option<NodeId>),
-    /// See there.
     Failed(StoreError),
 }
 
@@ -110,32 +111,33 @@ struct Inner {
     bodies: BodyLog,
     absent: Arc<Absent>,
     peers: Peers,
-    /// How fast missing bodies are fetched.
+    /// The rate limit for fetching missing bodies.
     rate: CopyRate,
     memory: Memory,
     renewed: Renewed,
     numberers: emails::Numberers,
     words: FullText,
-    /// Whose turn it is to read messages for a search: some processors are left for everything else.
+    /// Limits the number of searches that read messages concurrently, to leave processors for other
+    /// work.
     searches: Semaphore,
     env: Environment,
     events: broadcast::Sender<Event>,
     folder: PathBuf,
-    /// Free bytes on the disk when last looked at.
+    /// The free disk space at the last check.
     free: AtomicU64,
-    /// Something was discarded.
+    /// Wakes the sweep task after data has been discarded.
     discarded: Arc<Notify>,
-    /// What was found wrong with the database.
+    /// The corruption that the integrity check found in the database.
     damage: OnceLock<String>,
 }
 
 impl Store {
-    /// Bodies up to this size in bytes travel inside the command.
+    /// Bodies up to this size in bytes are embedded in the Raft command.
     pub const INLINE_BODY: usize = 16 * 1024;
-    /// Largest message in bytes that a store takes; settings may lower it per protocol.
+    /// The maximum message size in bytes. Settings may lower it per protocol.
     pub const MAX_MESSAGE: usize = 256 << 20;
-    /// With less than this many bytes free on the disk nothing is changed any more
-    /// ([`StoreError::Storage`]), so that what was accepted can still be kept in order.
+    /// With less free disk space than this, writes fail with [`StoreError::Storage`], so that there
+    /// is still space to maintain the data that has been accepted.
     pub const RESERVE: u64 = 16 << 20;
 
     /// Opens the store and starts its group.
@@ -143,8 +145,8 @@ impl Store {
         Self::open_from(node, options, &[]).await
     }
 
-    /// As [`Self::open`]. A database that was lost is replaced from one of `others` first ([`Node::start_group_from`]), which takes as
-    /// long as copying it.
+    /// Like [`Self::open`], but first replaces a lost database with a copy from one of `others`
+    /// ([`Node::start_group_from`]), and waits for that copy.
     pub async fn open_from(
         node: &Node,
         options: StoreOptions,
@@ -205,9 +207,9 @@ impl Store {
         Ok(store)
     }
 
-    /// Does what is asked. A changing request is answered after a majority has it on disk.
+    /// Executes a call. A write returns once it is durable on a quorum.
     ///
-    /// Only where this node leads; [`crate::Stores`] finds the leader.
+    /// This node must be the leader. [`crate::Stores`] routes calls to the leader.
     pub async fn call(&self, call: Call) -> Result<Response, StoreError> {
         self.attempt(call).await.map_err(|miss| match miss {
             Miss::NotLeader(_) => {
@@ -217,7 +219,7 @@ impl Store {
         })
     }
 
-    /// [`Store::call`] that says who leads.
+    /// Like [`Store::call`], but the error identifies the leader.
     pub(crate) async fn attempt(&self, call: Call) -> Result<Response, Miss> {
         if call.request.is_change() {
             return self.change(call).await;
@@ -233,8 +235,8 @@ impl Store {
         }
     }
 
-    /// A leader whose lease has run out, or that was just elected, may read after a majority has said
-    /// that it still leads.
+    /// Confirms leadership with a quorum. A leader that was just elected, or whose lease has
+    /// expired, must do so before it reads.
     async fn lead_or_miss(&self) -> Result<(), Miss> {
         let leader = self.inner.group.leader();
         if leader != Some(self.inner.node) {
@@ -243,46 +245,48 @@ impl Store {
         self.inner.group.read_barrier().await.map_err(Miss::from)
     }
 
-    /// [`Store::call`] with a fresh request id and the present time.
+    /// Like [`Store::call`], with a new request id and the current time.
     pub async fn request(&self, request: Request) -> Result<Response, StoreError> {
         let id = RequestId(self.inner.env.random.u128());
         let at = self.inner.env.clock.now();
         self.call(Call { id, at, request }).await
     }
 
-    /// Change events of all mailboxes of this store, from now on. A receiver that lags sees
-    /// `RecvError::Lagged` and must ask for changes of everything it watches.
+    /// Subscribes to the change events of all mailboxes in this store. A receiver that lags gets
+    /// `RecvError::Lagged` and must poll everything that it watches for changes.
     pub fn events(&self) -> broadcast::Receiver<Event> {
         self.inner.events.subscribe()
     }
 
-    /// The group that replicates this store.
+    /// Returns the Raft group that replicates this store.
     pub fn group(&self) -> &Group {
         &self.inner.group
     }
 
-    /// Its number.
     pub fn id(&self) -> GroupId {
         self.inner.id
     }
 
-    /// Whether this node leads it and may read without asking others.
+    /// Returns whether this node is the leader and may serve reads without contacting the other
+    /// replicas.
     pub fn leads(&self) -> bool {
         self.inner.group.leads()
     }
 
-    /// Whether this node leads it for certain, and so looks after its spool. Not to be asked before a read:
-    /// what was just acknowledged may not be applied yet.
+    /// Returns whether this node holds the leader lease and is therefore responsible for the spool.
+    /// This is not sufficient for a read, because a write that was just acknowledged may not have
+    /// been applied yet.
     pub fn has_lease(&self) -> bool {
         self.inner.group.has_lease()
     }
 
-    /// What is wrong with the database on this node, if its disk did not keep it: it is looked at once a day.
+    /// Returns a description of any corruption in this node's database, which is checked once a
+    /// day.
     pub fn damage(&self) -> Option<String> {
         self.inner.group.damage().or_else(|| self.inner.damage.get().cloned())
     }
 
-    /// This node's number.
+    /// Returns the id of this node.
     pub(crate) fn node(&self) -> NodeId {
         self.inner.node
     }
@@ -327,7 +331,7 @@ impl Store {
             .map_err(|error| Miss::Failed(StoreError::Damaged(format!("answer: {error}"))))
     }
 
-    /// Writes names of folders as they are stored.
+    /// Replaces the folder names in a call with their stored forms.
     async fn spell(&self, mut call: Call) -> Result<Call, StoreError> {
         if !spelling::matters(call.request.inner()) {
             return Ok(call);
@@ -388,7 +392,7 @@ impl Inner {
     }
 
     fn look_at_disk(&self) {
-        // not knowing is no reason to refuse
+        // A failure to determine the free space must not cause writes to be refused.
         let free = self.env.disk.free_space(&self.folder).unwrap_or(u64::MAX);
         self.free.store(free, Ordering::Relaxed);
         metrics::gauge!("posthouse_store_disk_free_bytes").set(free as f64);
@@ -396,7 +400,7 @@ impl Inner {
 }
 
 impl Request {
-    /// Whether it changes something and so goes through the log.
+    /// Returns whether the request modifies the store and therefore goes through the Raft log.
     pub fn is_change(&self) -> bool {
         !matches!(
             self,

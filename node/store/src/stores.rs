@@ -1,4 +1,4 @@
-//! All stores of the cluster as one: what protocols use instead of a [`Store`].
+//! Presents all stores of the cluster as one. The protocols use this instead of a single [`Store`].
 
 mod bin;
 mod feed;
@@ -30,13 +30,14 @@ use crate::{
 use feed::Journal;
 pub use locate::Locate;
 
-/// How long a call waits for a store that does not answer: longer than it takes to elect a leader.
+/// The time for which a call waits for an unresponsive store, which is longer than a leader
+/// election takes.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// What people have sorted and nobody has looked at yet, at most.
+/// The maximum number of unprocessed spam feedback events.
 const SORTED: usize = 256;
-/// Pause before a mailbox that is being moved is looked for again.
+/// The delay before retrying a request for a mailbox that is being moved.
 const MOVING: Duration = Duration::from_millis(50);
-/// How long another node may take to say how its replica is doing.
+/// The timeout for another node to report the state of its replica.
 const STATE_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The stores of the cluster. Cheap to clone.
@@ -45,7 +46,7 @@ pub struct Stores {
     inner: Arc<Inner>,
     patience: Duration,
     intake: Intake,
-    /// What is deleted goes into the bin and the trail.
+    /// Whether moves and deletions are audited and deleted items are made recoverable.
     is_traced: bool,
 }
 
@@ -58,9 +59,9 @@ struct Inner {
     sorted: broadcast::Sender<Sorted>,
     parcels: Parcels,
     neighbours: Neighbours,
-    /// Who answered last.
+    /// The node that last responded for each store.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
-    /// Stores that could not be reached the last time.
+    /// The stores that were unreachable on the last attempt.
     down: RwLock<BTreeSet<GroupId>>,
 }
 
@@ -71,8 +72,8 @@ struct Local {
 }
 
 impl Stores {
-    /// No store is local yet: see [`Stores::add`]. Answers other nodes over `network` from now on. Within
-    /// the runtime.
+    /// Creates an instance without local stores (see [`Stores::add`]) and starts serving other
+    /// nodes over `network`. It must be called within the async runtime.
     pub fn new(env: Environment, network: Arc<dyn Network>, locate: Arc<dyn Locate>) -> Self {
         let ((events, _), (sorted, _)) = (broadcast::channel(EVENTS), broadcast::channel(SORTED));
         let inner = Arc::new(Inner {
@@ -92,12 +93,12 @@ impl Stores {
         Self { inner, patience: PATIENCE, intake: Intake::Own, is_traced: true }
     }
 
-    /// This store alone, for tests and for a cluster of one.
+    /// Wraps a single store, for tests and single-node clusters.
     pub fn single(store: Store) -> Self {
         Self::single_keeping(store, crate::Keep::default())
     }
 
-    /// The same with a bin for every mailbox.
+    /// Like [`Self::single`], with the same deleted item retention for every mailbox.
     pub fn single_keeping(store: Store, keep: crate::Keep) -> Self {
         let locate = Arc::new(locate::Only(store.id(), keep));
         let stores = Self::new(store.environment().clone(), Arc::new(Alone), locate);
@@ -105,12 +106,13 @@ impl Stores {
         stores
     }
 
-    /// The same stores for somebody who waits no longer than this for one that does not answer.
+    /// Returns a handle whose calls wait at most `timeout` for an unresponsive store.
     pub fn patient(&self, patience: Duration) -> Self {
         Self { patience, ..self.clone() }
     }
 
-    /// The same stores for whoever accepts a message, and knows more of it than requests say: the archive keeps that.
+    /// Returns a handle for accepting a message, which passes the message's provenance to the
+    /// archive.
     pub fn accepting(&self, provenance: impl FnOnce() -> Provenance) -> Self {
         match self.inner.locate.archives() {
             true => Self { intake: Intake::From(Arc::new(provenance())), ..self.clone() },
@@ -118,7 +120,7 @@ impl Stores {
         }
     }
 
-    /// The same stores for messages that were accepted before: they are not archived again.
+    /// Returns a handle for messages that were accepted earlier and must not be archived again.
     pub fn passing_on(&self) -> Self {
         Self { intake: Intake::PassedOn, ..self.clone() }
     }
@@ -127,48 +129,49 @@ impl Stores {
         self.inner.locate.is_lost(store)
     }
 
-    /// From now on this node has a replica of the store.
+    /// Registers a local replica of a store.
     pub fn add(&self, store: Store) {
         let journal = Arc::new(Journal::new(self.inner.env.random.u64()));
         let local = Local { store: store.clone(), journal: journal.clone() };
         self.inner.local.write().insert(store.id(), local);
         self.inner.neighbours.add(&store);
         feed::follow(&self.inner, &store, journal);
-        // events may have been missed until now
+        // Subscribers may have missed events of this store until now.
         let _ = self.inner.events.send(Event::Missed);
     }
 
-    /// This node has no replica of the store any more.
+    /// Unregisters the local replica of a store.
     pub fn remove(&self, store: GroupId) -> Option<Store> {
         self.inner.local.write().remove(&store).map(|local| local.store)
     }
 
-    /// Replicas on this node, ascending.
+    /// Returns the local replicas, sorted by id.
     pub fn local(&self) -> Vec<Store> {
         self.inner.local.read().values().map(|local| local.store.clone()).collect()
     }
 
-    /// The replica of a store on this node.
+    /// Returns the local replica of a store.
     pub fn store(&self, store: GroupId) -> Option<Store> {
         self.inner.local.read().get(&store).map(|local| local.store.clone())
     }
 
-    /// Stores that this node leads, ascending.
+    /// Returns the stores that this node leads, sorted by id.
     pub fn led_here(&self) -> Vec<GroupId> {
         self.local().iter().filter(|store| store.has_lease()).map(Store::id).collect()
     }
 
-    /// All stores of the cluster, ascending.
+    /// Returns all stores of the cluster, sorted by id.
     pub fn all(&self) -> Vec<GroupId> {
         self.inner.locate.stores()
     }
 
-    /// The store of a mailbox.
+    /// Returns the store of a mailbox.
     pub fn store_of(&self, mailbox: MailboxId) -> GroupId {
         self.inner.locate.store_of(mailbox)
     }
 
-    /// Whether the store answered the last time, as far as anybody on this node has asked, and a node that has it is heard.
+    /// Returns whether the store responded to the last call from this node, if any, and a node with
+    /// a replica is reachable.
     pub fn answers(&self, store: GroupId) -> bool {
         let is_lost = || self.inner.peers.are_lost(&self.inner.locate.replicas(store));
         self.answered_last(store) && (self.store(store).is_some() || !is_lost())
@@ -178,7 +181,8 @@ impl Stores {
         !self.inner.down.read().contains(&store)
     }
 
-    /// How the replica of a store on a node is doing: what its leader wants to know before it lets it vote.
+    /// Returns the state of a node's replica of a store, which the leader checks before promoting
+    /// it to a voter.
     pub async fn replica(&self, node: NodeId, store: GroupId) -> Result<ReplicaState, LinkError> {
         if let Some(local) = self.store(store).filter(|local| local.node() == node) {
             return Ok(local.state());
@@ -189,11 +193,12 @@ impl Stores {
         }
     }
 
-    /// Does what is asked, in the store of the mailbox that the request is about, wherever that is. Waits
-    /// for a new leader as long as it takes to elect one, with one request id, so that a change takes effect
+    /// Executes a call in the store of the request's mailbox, on whichever node leads it. The call
+    /// waits out a leader election and retries with the same request id, so a write takes effect
     /// once.
     ///
-    /// Spool requests name no mailbox: they are for [`Stores::call_in`], unless there is one store only.
+    /// Spool requests name no mailbox, so they need [`Stores::call_in`] unless there is only one
+    /// store.
     pub fn call(&self, call: Call) -> BoxFuture<'_, Result<Response, StoreError>> {
         Box::pin(async move {
             let by = (self.inner.sorted.receiver_count() > 0)
@@ -227,7 +232,7 @@ impl Stores {
             let answer = self.call_in(store, call.clone()).await?;
             let next = match &answer {
                 Response::Refused(Refusal::Moving(_)) => None,
-                // the directory here may not know it yet
+                // This node's directory may not reflect the move yet.
                 Response::Refused(Refusal::Moved { to, .. }) if alone && *to != store => Some(*to),
                 Response::Refused(Refusal::Moved { .. }) => None,
                 _ => return Ok(answer),
@@ -245,12 +250,12 @@ impl Stores {
         }
     }
 
-    /// [`Stores::call`] with a fresh request id and the present time.
+    /// Like [`Stores::call`], with a new request id and the current time.
     pub async fn request(&self, request: Request) -> Result<Response, StoreError> {
         self.call(self.fresh(request)).await
     }
 
-    /// [`Stores::request`] in a named store.
+    /// Like [`Stores::request`], in a specific store.
     pub async fn request_in(
         &self,
         store: GroupId,
@@ -259,13 +264,13 @@ impl Stores {
         self.call_in(store, self.fresh(request)).await
     }
 
-    /// Change events of all stores, from now on. After [`Event::Missed`], and when a receiver lags, it must
-    /// ask for changes of everything it watches.
+    /// Subscribes to the change events of all stores. After [`Event::Missed`] or after lagging, a
+    /// receiver must poll everything that it watches for changes.
     pub fn events(&self) -> broadcast::Receiver<Event> {
         self.inner.events.subscribe()
     }
 
-    /// What people sort by way of this node, from now on. Some of it may be missed.
+    /// Subscribes to the spam feedback from requests made through this node. Events may be dropped.
     pub fn sorted(&self) -> broadcast::Receiver<Sorted> {
         self.inner.sorted.subscribe()
     }
@@ -275,12 +280,12 @@ impl Stores {
         Call { id, at: self.inner.env.clock.now(), request }
     }
 
-    /// Level of commands that all members of the cluster know.
+    /// Returns the cluster level, which all members support.
     pub fn level(&self) -> u32 {
         self.inner.locate.level()
     }
 
-    /// The one store that a request is for.
+    /// Returns the single store that a request is addressed to.
     fn route(&self, request: &Request) -> Result<GroupId, Refusal> {
         let mut stores: Vec<_> =
             request.mailboxes().into_iter().map(|mailbox| self.store_of(mailbox)).collect();
@@ -295,7 +300,7 @@ impl Stores {
         }
     }
 
-    /// The newest form of a call that all nodes know.
+    /// Converts a call to the newest form that all nodes support.
     fn at_level(&self, call: Call) -> Call {
         let level = self.inner.locate.level();
         let request = match call.request {

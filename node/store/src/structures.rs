@@ -1,9 +1,10 @@
-//! Structures of messages as they are stored: by postcard, and behind that the number of the rules by which the message was read.
-//! Whoever does not know of the number reads them as well.
+//! The stored form of a MIME structure: its postcard encoding followed by the parser version.
+//! Releases that do not know the version byte can still decode it.
 
 use crate::Structure;
 
-/// One more whenever [`Structure::parse`] makes something else of a message: stored structures are then renewed as they are asked for.
+/// The version must be incremented whenever the output of [`MessageStructure::parse`] changes.
+/// Stored structures are then reparsed on demand.
 const RULES: u8 = 1;
 
 pub(crate) fn encode(structure: &Structure) -> Result<Vec<u8>, postcard::Error> {
@@ -12,7 +13,8 @@ pub(crate) fn encode(structure: &Structure) -> Result<Vec<u8>, postcard::Error> 
     Ok(bytes)
 }
 
-/// Whether the present rules made it. Without a number it ends in a 0: the last part has no message in it.
+/// Returns whether the current parser produced the structure. A structure without a version ends in
+/// 0, because its last part has no embedded message.
 pub(crate) fn is_current(stored: &[u8]) -> bool {
     stored.last() == Some(&RULES)
 }

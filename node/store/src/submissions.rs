@@ -1,8 +1,10 @@
-//! Messages that users hand in by a program that wants to know what became of them (RFC 8621 §7). One may be held: until its time it is
-//! beside the spool, where no attempt, retry or report knows of it. Then it enters the spool for all its recipients, as if it were accepted
-//! at that moment.
+//! Email submissions, whose status the client can track (RFC 8621 §7). A submission may be held
+//! until its send time. While held it is outside the spool, so no delivery attempt, retry or DSN
+//! concerns it. On release it enters the spool for all recipients, as if it had been accepted at
+//! that moment.
 //!
-//! A submission stays in the store that took it, as entries of the spool do, also when its owner's mailbox moves.
+//! Like a spool entry, a submission stays in the store that accepted it, even if its owner's
+//! mailbox moves.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -15,128 +17,125 @@ use crate::{
     DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Response, StoreError, Stores,
 };
 
-/// How long stores are waited for in which the mailbox is not.
+/// The timeout for stores other than the mailbox's current one.
 const OTHERS: Duration = Duration::from_secs(2);
 
-/// Whether a submission can be called back.
+/// Whether a submission can be cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UndoStatus {
-    /// It is held.
+    /// The submission is held.
     Pending,
-    /// It went into the spool.
+    /// The message has been spooled.
     Final,
-    /// Nobody gets it.
+    /// The submission was cancelled and is not delivered.
     Cancelled,
 }
 
-/// A message that was handed in.
+/// A submitted message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Submission {
-    /// The delivery that it is or becomes.
+    /// The id under which the message is or will be delivered.
     pub id: DeliveryId,
-    /// Who has handed it in.
+    /// The user who submitted the message.
     pub owner: MailboxId,
-    /// Envelope sender.
+    /// The envelope sender.
     pub sender: String,
-    /// What became of it.
     pub status: UndoStatus,
-    /// When it goes or went.
+    /// The time at which the message is or was released.
     pub send_at: Timestamp,
-    /// When it was made, by a counter of its store.
+    /// The value of the store's submission counter at creation.
     pub made: u64,
-    /// When it changed last, by the same counter.
+    /// The value of the same counter at the last change.
     pub changed: u64,
-    /// Its owner does not want to see it any more.
+    /// The owner has removed the submission from view.
     pub forgotten: bool,
-    /// [`Holding::note`], if asked for.
+    /// The [`SubmissionOptions::note`], if requested.
     pub note: String,
-    /// What is to be noted in a shared mailbox when it goes, if asked for.
+    /// The audit entry to be recorded in a shared mailbox on release, if requested.
     pub deed: String,
 }
 
 impl Submission {
-    /// Level of the cluster from which on there are any.
+    /// The minimum cluster level for submissions.
     pub const LEVEL: u32 = 11;
-    /// Most that wait for one owner.
+    /// The maximum number of held submissions per owner.
     pub const MAX_PENDING: u32 = 100;
-    /// Most bytes of these; a single message may be larger.
+    /// The maximum total size of an owner's held submissions. A single message may be larger.
     pub const MAX_PENDING_BYTES: u64 = 500_000_000;
-    /// Most others that are kept for one owner.
+    /// The maximum number of released or cancelled submissions that are retained per owner.
     pub const MAX_KEPT: u32 = 400;
-    /// For how long.
+    /// The time for which released or cancelled submissions are retained.
     pub const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-    /// Longest note in bytes.
     pub const MAX_NOTE: usize = 256 << 10;
 }
 
-/// When a message goes, and how it is known if it comes again.
+/// The send time of a submission and the key by which duplicates are detected.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Holding {
-    /// Who hands it in.
+    /// The user who submits the message.
     pub owner: MailboxId,
-    /// The same for the same message to the same people.
+    /// A key that is the same for the same message to the same recipients.
     pub key: u128,
-    /// Submissions with this key that the caller has seen, and means to add to. If there is another one, that is the answer.
+    /// The submissions with this key that the caller knows of and deliberately repeats. If any
+    /// other exists, it is returned instead of creating a new one.
     pub known: Vec<DeliveryId>,
-    /// `None`: at once.
+    /// The send time. `None` sends the message immediately.
     pub until: Option<Timestamp>,
-    /// Kept for whoever asks.
+    /// Opaque data that is stored for the caller.
     pub note: String,
 }
 
-/// What [`Request::Submissions`] asks.
+/// The operations of [`Request::Submissions`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum WhichSubmissions {
-    /// Those of somebody, the oldest first.
+    /// Lists the submissions of one owner, oldest first.
     Of {
-        /// Whose.
         owner: MailboxId,
-        /// Only with this key.
+        /// Restricts the list to submissions with this key.
         key: Option<u128>,
-        /// With notes.
+        /// Whether to include the notes.
         notes: bool,
     },
-    /// Some of those that are held and whose time has come by then.
+    /// Lists a batch of the held submissions that are due at this time.
     Due(Timestamp),
 }
 
-/// What [`Request::ChangeSubmission`] does. The answer is the submission, without notes.
+/// The operations of [`Request::ChangeSubmission`]. Each returns the submission without its notes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SubmissionChange {
     /// Accepts a message.
     Add {
-        /// Its id.
         id: DeliveryId,
-        /// When it goes.
         holding: Box<Holding>,
-        /// [`Submission::deed`].
+        /// See [`Submission::audit_entry`].
         deed: String,
-        /// Envelope.
         envelope: Envelope,
-        /// All who get it.
         recipients: Vec<RelayRecipient>,
         /// The message as it is to be stored.
         message: Message,
     },
-    /// Puts it into the spool. [`crate::Refusal::Changed`] unless it is held and its time has come.
+    /// Spools the message. Refused with [`crate::Refusal::PreconditionFailed`] unless the
+    /// submission is held and due.
     Release(DeliveryId),
-    /// Nobody gets it. [`crate::Refusal::Changed`] if it went.
+    /// Cancels the submission. Refused with [`crate::Refusal::PreconditionFailed`] if it has been
+    /// released.
     Cancel(DeliveryId),
-    /// Hides it from its owner. It goes all the same.
+    /// Hides the submission from its owner. The message is still sent.
     Forget(DeliveryId),
 }
 
-/// Somebody's submissions.
+/// The submissions of one owner.
 #[derive(Clone, Debug, Default)]
 pub struct Submissions {
-    /// Each with the store that has it.
+    /// The submissions, each with the store that holds it.
     pub all: Vec<(GroupId, Submission)>,
-    /// A store did not answer, in which the mailbox may have been before.
+    /// A store that may have held the mailbox earlier did not respond.
     pub some_missing: bool,
 }
 
 impl Stores {
-    /// Somebody's submissions in all stores. The store of the mailbox has to answer.
+    /// Returns an owner's submissions from all stores. Fails if the mailbox's current store does
+    /// not respond.
     pub async fn submissions(
         &self,
         owner: MailboxId,
@@ -167,64 +166,65 @@ impl Stores {
     }
 }
 
-/// An address of an envelope with its parameters of SMTP, not encoded.
+/// An envelope address with its decoded SMTP parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvelopeAddress {
-    /// As the user gave it.
+    /// The address as the user gave it.
     pub address: String,
-    /// Names and values.
+    /// The parameter names and values.
     pub parameters: Vec<(String, Option<String>)>,
 }
 
-/// A message of a user who has signed on by another protocol than SMTP. Nothing of it is checked yet.
+/// A message submitted by a user who authenticated through a protocol other than SMTP. It has not
+/// been validated yet.
 #[derive(Clone, Debug)]
 pub struct Letter {
-    /// Who sends it, and when it goes.
     pub holding: Holding,
-    /// Who has signed on, if the account is somebody else's.
+    /// The authenticated user, if that is not the owner of the sending account.
     pub acting: Option<MailboxId>,
-    /// From where.
+    /// The client's IP address.
     pub client: IpAddr,
-    /// MAIL.
+    /// The MAIL FROM address.
     pub from: EnvelopeAddress,
-    /// RCPT.
+    /// The RCPT TO addresses.
     pub to: Vec<EnvelopeAddress>,
-    /// The message.
     pub message: Bytes,
-    /// The user's program puts it among the sent mail of this mailbox, which needs no further copy.
+    /// The mailbox in which the client saves the sent message itself, so that the server need not
+    /// add a copy.
     pub filed_in: Option<MailboxId>,
 }
 
-/// Why a [`Letter`] is not taken. The texts are for its writer.
+/// The reason why a [`SubmissionRequest`] is rejected. The texts are shown to the sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsent {
-    /// The envelope's sender is not the user's.
+    /// The user may not use the envelope sender.
     Sender(String),
-    /// From or Sender is not.
+    /// The user may not use the From or Sender address.
     From(String),
-    /// These recipients, each with the reason.
+    /// These recipients are rejected, each with the reason.
     Recipients(Vec<(String, String)>),
-    /// More recipients than this.
+    /// The number of recipients exceeds this limit.
     TooMany(usize),
-    /// More bytes than this.
+    /// The size in bytes exceeds this limit.
     TooLarge(u64),
     /// The message is malformed.
     Malformed(String),
-    /// A parameter is not known.
+    /// An SMTP parameter is not supported.
     Parameter(String),
-    /// Too much for now.
+    /// A limit has been reached for the time being.
     Limit(String),
-    /// It may not be sent.
+    /// The message may not be sent.
     Forbidden(String),
-    /// Something does not answer. It may have been taken all the same: the same letter can be handed in again.
+    /// A service is unavailable. The message may still have been accepted, and it is safe to submit
+    /// the same request again.
     NotNow(String),
 }
 
-/// Takes mail of users as SMTP does.
+/// Accepts messages from users under the same rules as SMTP submission.
 pub trait PostOffice: Send + Sync {
-    /// Accepts a letter, or says why not. On return a majority has it on disk.
+    /// Accepts or rejects a message. On success, the message is durable on a quorum.
     fn submit(&self, letter: Letter) -> BoxFuture<'_, Result<Submission, Unsent>>;
 
-    /// Notes for administrators that its owner has called a message back.
+    /// Records for administrators that the owner has cancelled a submission.
     fn note_cancelled(&self, submission: &Submission);
 }

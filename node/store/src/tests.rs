@@ -1,4 +1,4 @@
-//! Tests of the state machine and the reads on it, without a group around them.
+//! Tests the state machine and its read path without a Raft group.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -42,7 +42,7 @@ pub(crate) const ADA: MailboxId = MailboxId(Uuid::from_u128(0xada));
 pub(crate) const BOB: MailboxId = MailboxId(Uuid::from_u128(0xb0b));
 pub(crate) const ALL: (Uid, Uid) = (1, Uid::MAX);
 
-/// A state machine on disk, driven by hand.
+/// A test harness that applies commands directly to an on-disk state machine.
 pub(crate) struct Bench {
     pub machine: StoreMachine,
     pub bodies: BodyLog,
@@ -61,12 +61,12 @@ impl Bench {
         Self::of_store(1)
     }
 
-    /// Of a store with this number.
+    /// Creates a test bench for the store with the given group id.
     pub(crate) fn of_store(store: u64) -> Self {
         Self::open(tempfile::tempdir().unwrap(), 0, GroupId(store))
     }
 
-    /// With Ada's mailbox.
+    /// Creates a test bench that contains Ada's mailbox.
     pub(crate) fn with_ada() -> Self {
         let mut bench = Self::new();
         bench.done(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() });
@@ -83,14 +83,14 @@ impl Bench {
         Self { machine, bodies, events, reader, memory, index, requests, now, store, folder }
     }
 
-    /// Closes and opens everything.
+    /// Closes and reopens the state machine and the body log.
     pub(crate) fn restart(self) -> Self {
         let Self { machine, folder, requests, store, .. } = self;
         drop(machine);
         Self::open(folder, requests, store)
     }
 
-    /// A copy of the present state, for [`Bench::go_back`].
+    /// Copies the current database for [`TestBench::roll_back`].
     pub(crate) fn copy(&self) -> TempDir {
         let folder = tempfile::tempdir().unwrap();
         let to = folder.path().join("copy.db");
@@ -98,7 +98,7 @@ impl Bench {
         folder
     }
 
-    /// Goes on from a copy, as a replica does that lacks the last entries of the log.
+    /// Restarts from a copy of the database, like a replica that lacks the last log entries.
     pub(crate) fn go_back(self, copy: &TempDir) -> Self {
         let path = self.machine.path();
         let Self { machine, reader, folder, requests, store, .. } = self;
@@ -112,7 +112,8 @@ impl Bench {
 
     pub(crate) fn request(&mut self, request: Request) -> Response {
         self.requests += 1;
-        // answers go along with a mailbox: the next store must not take them for answers to its own requests
+        // Cached responses move with a mailbox. The request id includes the store id so that the
+        // target store does not mistake them for responses to its own requests.
         let id = RequestId(u128::from(self.store.0) << 96 | self.requests);
         self.call(Call { id, at: self.now, request })
     }
@@ -127,7 +128,8 @@ impl Bench {
             Err(PrepareError::Encoding(text)) => panic!("{text}"),
         };
         for (hash, body) in prepared.staged {
-            // on a thread of its own: a test may be within a runtime
+            // The body is staged on a separate thread because the test may be running inside an
+            // async runtime.
             let bodies = &self.bodies;
             std::thread::scope(|scope| scope.spawn(|| bodies.stage(hash, body)).join())
                 .unwrap()
@@ -216,7 +218,7 @@ impl Bench {
         )
     }
 
-    /// What a search finds without reading messages.
+    /// Returns the candidates that a search finds without reading message bodies.
     pub(crate) fn candidates(
         &self,
         mailbox: MailboxId,
@@ -271,7 +273,7 @@ impl Bench {
         }
     }
 
-    /// So many small messages.
+    /// Appends `count` small messages.
     pub(crate) fn append_many(&mut self, mailbox: MailboxId, folder: &str, count: usize) {
         for texts in vec!["Subject: y\r\n\r\n"; count].chunks(1000) {
             self.append(mailbox, folder, texts);
@@ -294,7 +296,6 @@ impl Bench {
         }
     }
 
-    /// Number of rows of a table.
     pub(crate) fn rows(&self, table: &str) -> i64 {
         self.reader
             .query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get(0))

@@ -1,4 +1,4 @@
-//! The trail: who moved or deleted a message, by which client and when.
+//! The mailbox audit log, which records who moved or deleted a message, with which client and when.
 
 use std::net::IpAddr;
 
@@ -12,46 +12,48 @@ tokio::task_local! {
     static ACTOR: Actor;
 }
 
-/// Somebody who changes a mailbox.
+/// The user or server task that modifies a mailbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
-    /// Their account; `None`: the server by itself, or its command line.
+    /// The user's account, or `None` for the server itself and its command line.
     pub account: Option<MailboxId>,
-    /// Their address, or what the server was at.
+    /// The user's address, or the name of the server task.
     pub name: String,
-    /// `IMAP`, `POP3`, `DAV`, `JMAP`, `API`; empty for the server.
+    /// One of `IMAP`, `POP3`, `DAV`, `JMAP` and `API`, or empty for the server.
     pub protocol: String,
-    /// What the program calls itself, if it does.
+    /// The name that the client reports for itself, if any.
     pub program: String,
-    /// Where it is in the network.
+    /// The client's IP address.
     pub address: String,
-    /// What they delete now they have just put into this folder of another mailbox.
+    /// The folder of another mailbox to which the actor has just copied the items that are now
+    /// being deleted.
     pub onward: Option<String>,
 }
 
 impl Actor {
-    /// The server, at this work.
+    /// Returns the actor for a server task.
     pub fn server(work: &str) -> Self {
         Self { name: work.to_owned(), ..Self::default() }
     }
 
-    /// Somebody who has signed on by a protocol, from this address.
+    /// Returns the actor for a user who has authenticated through a protocol from this IP address.
     pub fn client(account: MailboxId, name: String, protocol: &str, from: IpAddr) -> Self {
         let (protocol, address) = (protocol.to_owned(), from.to_canonical().to_string());
         Self { account: Some(account), name, protocol, address, ..Self::default() }
     }
 
-    /// All that `work` asks of [`crate::Stores`] is done in their name. Not so what it spawns.
+    /// Runs `work` so that all its requests to [`crate::Stores`] are attributed to this actor.
+    /// Tasks that it spawns do not inherit the actor.
     pub fn does<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         ACTOR.scope(self, work)
     }
 
-    /// Who is at work; the server if nobody has said so.
+    /// Returns the actor of the current task, or the server if none is set.
     pub fn present() -> Self {
         ACTOR.try_with(Self::clone).unwrap_or_else(|_| Self::server("server"))
     }
 
-    /// With texts of one short line: clients choose some of them.
+    /// Reduces each text to one short line, because clients control some of them.
     pub(crate) fn bounded(self) -> Self {
         Self {
             account: self.account,
@@ -64,7 +66,7 @@ impl Actor {
     }
 }
 
-/// The first bytes of a text, without control characters.
+/// Truncates a text to at most `bytes` bytes and replaces its control characters with spaces.
 pub(crate) fn line(text: &str, bytes: usize) -> String {
     let end = (0..=bytes.min(text.len())).rev().find(|at| text.is_char_boundary(*at));
     let text = text.get(..end.unwrap_or(0)).unwrap_or_default();
@@ -74,115 +76,109 @@ pub(crate) fn line(text: &str, bytes: usize) -> String {
     }
 }
 
-/// What people know a message by.
+/// The header fields by which a user recognises a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// Subject.
     pub subject: String,
-    /// From: name and address.
+    /// The display name and address in From.
     pub sender: String,
-    /// Message-ID.
     pub message_id: String,
 }
 
-/// What was done.
+/// An audited action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// A message went to another folder, by a move or by a copy and a deletion.
+    /// A message was moved to another folder, either directly or by a copy and a deletion.
     Moved,
     /// A message was deleted.
     Deleted,
-    /// A draft was deleted for a newer one, or when it was sent.
+    /// A draft was deleted because it was replaced by a newer one or was sent.
     Replaced,
-    /// A message came back from the bin.
+    /// A deleted message was recovered.
     Recovered,
-    /// A folder got another name or place.
+    /// A folder was renamed or moved.
     FolderMoved,
     /// A folder was deleted.
     FolderDeleted,
-    /// Items of a folder were erased from the bin by hand.
+    /// Recoverable items of a folder were purged manually.
     Erased,
 }
 
-/// One line of the trail.
+/// One record of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trace {
-    /// When.
     pub at: Timestamp,
-    /// Who.
     pub by: Actor,
-    /// What.
     pub action: Action,
-    /// From which folder.
+    /// The source folder.
     pub from: String,
-    /// To which one.
+    /// The target folder.
     pub to: Option<String>,
-    /// The message, if it is about one.
+    /// The message, if the record concerns a single one.
     pub message: Option<Summary>,
-    /// How many items it is about.
+    /// The number of affected items.
     pub items: u64,
 }
 
 impl Trace {
-    /// For how long it is known.
     pub const DAYS: u64 = 30;
-    /// Most lines of one mailbox; beyond them the oldest go.
+    /// The maximum number of records per mailbox. Beyond it, the oldest are removed.
     pub const MAX: u64 = if cfg!(test) { 1000 } else { 100_000 };
 
-    /// What is older is not told any more.
+    /// Returns the time before which records have expired.
     pub fn horizon(now: Timestamp) -> Timestamp {
         Timestamp(now.0.saturating_sub(Self::DAYS * DAY))
     }
 }
 
-/// Which lines of a trail.
+/// Selects records from an audit log.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TrailQuestion {
-    /// Only those with this in subject, sender, Message-ID, folders, name or client.
+    /// Selects records with this text in the subject, sender, Message-ID, folders, actor name or
+    /// client.
     pub text: String,
-    /// Only those from then on.
+    /// Selects records from this time onwards.
     pub since: Option<Timestamp>,
-    /// [`TrailPage::next`].
+    /// The [`AuditLogPage::next`] of the previous page.
     pub after: Option<u64>,
-    /// At most so many, up to [`crate::Pick::MAX`].
+    /// The page size, capped at [`crate::RecoverableFilter::MAX_ITEMS`].
     pub limit: u32,
 }
 
-/// Lines of a trail, the last one first.
+/// A page of audit records, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrailPage {
-    /// The lines.
     pub traces: Vec<Trace>,
-    /// There are more behind this place.
+    /// The cursor for the next page, if there is one.
     pub next: Option<u64>,
 }
 
-/// Some lines of a trail as they are stored, and go along with their mailbox.
+/// A batch of audit records in the form in which it is stored and moved with its mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrailRow {
-    /// Number of the last one; lines are counted on within a mailbox.
+    /// The number of the last record in the batch. Records are numbered consecutively within a
+    /// mailbox.
     pub number: u64,
-    /// When.
     pub at: Timestamp,
-    /// Only stores read this.
+    /// The encoded batch, which is opaque outside the store.
     pub bytes: Bytes,
 }
 
-/// What the bytes of a [`TrailRow`] are, by postcard.
+/// The postcard-encoded content of an [`AuditLogRow`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Traces {
     pub by: Actor,
     pub action: Action,
     pub from: String,
     pub to: Option<String>,
-    /// Where no messages are named.
+    /// The number of affected items, if `messages` is empty.
     pub items: u64,
-    /// As their headers have it: `apply` decodes nothing.
+    /// The summaries as they appear in the headers, because the state machine does no decoding.
     pub messages: Vec<Summary>,
 }
 
 impl Traces {
-    /// Most messages in a row.
+    /// The maximum number of messages in one row.
     pub(crate) const MESSAGES: usize = 100;
 
     pub(crate) fn lines(&self) -> u64 {

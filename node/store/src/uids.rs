@@ -1,10 +1,10 @@
-//! Sets of uids as ranges.
+//! UID sets represented as ranges.
 
 use crate::{Uid, UidSet};
 
 impl UidSet {
-    /// The set of these ranges, brought into order: ends swapped where reversed, 0 left out,
-    /// overlapping and touching ranges joined.
+    /// Builds a normalised set from ranges: reversed bounds are swapped, 0 is dropped, and
+    /// overlapping or adjacent ranges are merged.
     pub fn from_ranges(ranges: impl IntoIterator<Item = (Uid, Uid)>) -> Self {
         let mut ranges: Vec<_> = ranges
             .into_iter()
@@ -19,17 +19,17 @@ impl UidSet {
         set
     }
 
-    /// The set of these uids, in any order.
+    /// Builds a set from UIDs in any order.
     pub fn from_uids(uids: impl IntoIterator<Item = Uid>) -> Self {
         Self::from_ranges(uids.into_iter().map(|uid| (uid, uid)))
     }
 
-    /// Adds a uid that is not below any other of the set: constant time.
+    /// Adds a UID in constant time. It must not be lower than any UID in the set.
     pub fn push(&mut self, uid: Uid) {
         self.push_range(uid, uid);
     }
 
-    /// Adds a range that does not begin below the last one of the set.
+    /// Adds a range, which must not start below the last range of the set.
     fn push_range(&mut self, first: Uid, last: Uid) {
         match self.0.last_mut() {
             Some(range) if first <= range.1.saturating_add(1) => range.1 = range.1.max(last),
@@ -37,28 +37,27 @@ impl UidSet {
         }
     }
 
-    /// Whether the uid is in the set, which must be in order.
+    /// Returns whether the set contains the UID. The set must be normalised.
     pub fn contains(&self, uid: Uid) -> bool {
         let after = self.0.partition_point(|range| range.0 <= uid);
         after.checked_sub(1).and_then(|at| self.0.get(at)).is_some_and(|range| uid <= range.1)
     }
 
-    /// Number of uids.
+    /// Returns the number of UIDs.
     pub fn count(&self) -> u64 {
         self.0.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// All uids, ascending.
+    /// Iterates over the UIDs in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Uid> + '_ {
         self.0.iter().flat_map(|(first, last)| *first..=*last)
     }
 
-    /// Both sets must be in order.
+    /// Returns the set difference. Both sets must be normalised.
     pub fn minus(&self, other: &Self) -> Self {
         let mut left = Self::default();
         let mut others = other.0.iter().copied().peekable();

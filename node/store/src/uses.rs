@@ -1,9 +1,10 @@
-//! What a folder is for, by the names that programs give it.
+//! Infers the special use of a folder from the names that mail clients give it.
 
 use crate::FolderUse;
 
-/// Names that mail programs create by themselves, in lower case: Outlook, Apple Mail, Thunderbird, Gmail and others, in the languages
-/// in which they do it. Words that people use for anything else are left out.
+/// The folder names, in lower case, that Outlook, Apple Mail, Thunderbird, Gmail and other clients
+/// create automatically in various languages. Words that users might choose for other purposes are
+/// omitted.
 const NAMES: &[(FolderUse, &[&str])] = &[
     (
         FolderUse::Sent,
@@ -115,14 +116,15 @@ const NAMES: &[(FolderUse, &[&str])] = &[
 ];
 
 impl FolderUse {
-    /// What programs mean by a folder of this name, if anything.
+    /// Returns the special use that clients associate with this folder name, if any.
     pub fn of_name(name: &str) -> Option<Self> {
         use unicode_normalization::UnicodeNormalization as _;
         of_name(&name.nfc().collect::<String>())
     }
 }
 
-/// The use of a folder by its name, at the top or right below INBOX; composed (NFC).
+/// Returns the special use that an NFC name implies, for a folder at the top level or directly
+/// below INBOX.
 pub(crate) fn of_name(name: &str) -> Option<FolderUse> {
     let own = match name.split_once('/') {
         Some((first, rest)) if first.eq_ignore_ascii_case("INBOX") => rest,

@@ -1,14 +1,15 @@
-//! Calendars and address books that everybody has without making them.
+//! The default calendar, task list and address book that every user has.
 
 use crate::{
     FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Refusal, Request, Response,
     StoreError, Stores,
 };
 
-/// In the mailbox of a domain's public folders, those of mail lie below this one: none is taken for its INBOX or its archive.
+/// The parent of all mail folders in a domain's public folder mailbox. It prevents any of them from
+/// being treated as that mailbox's INBOX or archive.
 pub const PUBLIC_FOLDERS: &str = "Public";
 
-/// What for, last part of the path, and what people call it.
+/// The special use, the last path segment and the display name of each default folder.
 pub const USUAL_FOLDERS: &[(FolderUse, &str, &str)] = &[
     (FolderUse::Calendar, "calendar", "Calendar"),
     (FolderUse::Tasks, "tasks", "Tasks"),
@@ -18,7 +19,8 @@ pub const USUAL_FOLDERS: &[(FolderUse, &str, &str)] = &[
 impl MailboxId {
     const LEDGER: &[u8] = b"moving";
 
-    /// Of a mailbox that belongs to nobody: a move from elsewhere notes in it what it has brought.
+    /// Returns the id of an ownerless mailbox in which a migration from another server records what
+    /// it has imported.
     pub fn ledger(of: &[u8]) -> Self {
         let mut bytes = [0; 16];
         let hash = blake3::hash(of);
@@ -28,15 +30,15 @@ impl MailboxId {
         Self(uuid::Uuid::from_bytes(bytes))
     }
 
-    /// Whether it is such a one.
+    /// Returns whether this id identifies a migration state mailbox.
     pub fn is_ledger(self) -> bool {
         self.0.as_bytes().starts_with(Self::LEDGER)
     }
 }
 
 impl Stores {
-    /// Folders of objects, those that everybody has among them: they are made when somebody looks for the first time. `viewer`: as in
-    /// [`Request::ObjectFolders`].
+    /// Returns the object folders of a mailbox, and creates the default ones on first access.
+    /// `viewer` is as in [`Request::ObjectFolders`].
     pub async fn object_folders(
         &self,
         mailbox: MailboxId,
@@ -61,7 +63,7 @@ impl Stores {
                 let (purpose, slug) = (*purpose, (*slug).to_owned());
                 let change = ObjectChange::Make { purpose, slug, properties };
                 match self.request(Request::ChangeObjects { mailbox, change }).await? {
-                    // somebody else made it at this moment
+                    // A concurrent request may have just created the folder.
                     Response::Refused(Refusal::FolderExists) | Response::ObjectFolders(_) => {}
                     Response::Refused(refusal) => return Ok(Err(refusal)),
                     _ => {}

@@ -1,5 +1,6 @@
-//! Full text: one index for each mailbox, beside the store and not replicated. Everything here blocks; `store::words` says when
-//! it is done. See `docs/decisions/0024-full-text-beside-the-store.md`.
+//! The full-text search indexes. Each mailbox has one, which is stored beside the store's database
+//! and is not replicated. Everything in this module blocks, and `store::full_text` schedules the
+//! work. See `docs/decisions/0024-full-text-beside-the-store.md`.
 
 mod chores;
 mod document;
@@ -32,33 +33,33 @@ use index::{Index, Source};
 pub(crate) use pieces::InBodies;
 pub use question::{Field, Words};
 
-/// Name of the indexes' folder in that of the store.
+/// The name of the index directory within the store's directory.
 const FOLDER: &str = "words";
-/// Indexes that stay open; each has five files open and some megabytes.
+/// The maximum number of open indexes. Each uses five file descriptors and a few megabytes.
 const MAX_OPEN: usize = 16;
-/// One that nobody has asked for so long is closed.
+/// An index that has not been queried for this long is closed.
 const IDLE: Duration = Duration::from_secs(600);
 
-/// What [`crate::Store::bodies_with`] found.
+/// The result of [`crate::Store::search_full_text`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Matches {
-    /// Rows of `bodies` in this node's database, ascending.
+    /// The matching row ids of the `bodies` table in this node's database, in ascending order.
     pub bodies: Vec<i64>,
-    /// If not, older mail is still being read.
+    /// False while older mail is still being indexed.
     pub complete: bool,
 }
 
-/// Who asks an index.
+/// The context of a query to an index.
 #[derive(Clone, Copy)]
 pub(crate) struct Asking {
     pub mailbox: MailboxId,
-    /// By the monotonic clock.
+    /// The time of the query by the monotonic clock.
     pub at: Duration,
-    /// There is room on the disk.
+    /// There is enough disk space to write to the index.
     pub may_write: bool,
 }
 
-/// Which of the two databases has failed.
+/// An error from the store's database or from the index database.
 enum Fault {
     Store(Stop),
     Index(rusqlite::Error),
@@ -76,35 +77,36 @@ impl From<rusqlite::Error> for Fault {
     }
 }
 
-/// The indexes of one store.
+/// The full-text indexes of one store.
 pub(crate) struct Indexes {
     folder: PathBuf,
     database: PathBuf,
     bodies: BodyLog,
-    /// The one that was used last is last.
+    /// The open indexes, with the most recently used last.
     places: Mutex<Vec<Place>>,
-    /// Mailboxes that somebody has asked before they were read.
+    /// The mailboxes that were queried before they were fully indexed.
     wanted: Mutex<BTreeSet<MailboxId>>,
 }
 
-/// An index, with a connection of its own to the store: long work on it keeps none of the store's readers.
+/// An index with its own connection to the store's database, so that long operations do not occupy
+/// the store's readers.
 type Open = Arc<Mutex<Option<(Index, Connection)>>>;
 
 struct Place {
     mailbox: MailboxId,
     open: Open,
-    /// When somebody asked last; the background does not count.
+    /// The time of the last query. Background indexing does not count.
     asked: Option<Duration>,
 }
 
 impl Indexes {
-    /// Of the store in this folder. Touches no file.
+    /// Creates the indexes of the store in this directory, without accessing any file.
     pub(crate) fn new(store: &Path, bodies: BodyLog) -> Self {
         let (folder, database) = (store.join(FOLDER), store.join(DATABASE));
         Self { folder, database, bodies, places: Mutex::default(), wanted: Mutex::default() }
     }
 
-    /// The messages that have some words.
+    /// Returns the messages that match a full-text query.
     pub(crate) fn matches(&self, asking: Asking, words: &Words) -> Result<Matches, Stop> {
         let expression = words.expression()?;
         self.ask(asking, |index, source| {
@@ -112,7 +114,7 @@ impl Indexes {
         })
     }
 
-    /// What is known of pieces of folded text in the bodies of a folder.
+    /// Looks up folded substrings in the bodies of a folder.
     pub(crate) fn in_bodies(
         &self,
         asking: Asking,
@@ -124,29 +126,29 @@ impl Indexes {
         })
     }
 
-    /// Does one step for a mailbox and returns the next.
+    /// Runs one indexing task for a mailbox and returns the next task.
     pub(crate) fn work(&self, id: MailboxId, chore: Chore, now: Timestamp) -> Result<Chore, Stop> {
         self.with(id, None, |index, source| index.work(source, chore, now))
     }
 
-    /// A mailbox that somebody waits for.
+    /// Removes and returns a mailbox that a query is waiting for.
     pub(crate) fn take_wanted(&self) -> Option<MailboxId> {
         self.wanted.lock().pop_first()
     }
 
-    /// Whether [`Self::close_idle`] has something to do. Does not block.
+    /// Returns whether [`Self::close_idle`] has an index to close. This function does not block.
     pub(crate) fn has_idle(&self, now: Duration) -> bool {
         self.places.lock().iter().any(|place| place.is_idle(now))
     }
 
-    /// Closes what nobody has asked lately.
+    /// Closes the indexes that have not been queried recently.
     pub(crate) fn close_idle(&self, now: Duration) {
         let idle: Vec<_> = self.places.lock().extract_if(.., |place| place.is_idle(now)).collect();
-        // closing writes: not while others wait for the list
+        // Closing writes to disk, so it happens after the lock is released.
         drop(idle);
     }
 
-    /// Removes the files of all other mailboxes.
+    /// Removes the index files of all mailboxes except these.
     pub(crate) fn keep_only(&self, mailboxes: &BTreeSet<MailboxId>) {
         for entry in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
             let name = entry.file_name();
@@ -182,7 +184,8 @@ impl Indexes {
         })
     }
 
-    /// Does something with the index of a mailbox, alone; with a new one if it turns out to be damaged.
+    /// Runs `work` with exclusive access to the index of a mailbox. If the index is corrupt, it is
+    /// re-created and `work` is retried.
     fn with<T>(
         &self,
         mailbox: MailboxId,
@@ -192,7 +195,8 @@ impl Indexes {
         let open = self.place(mailbox, asked);
         let mut open = open.lock();
         let mut attempt = || {
-            // put back only if all went well: what is in memory may be ahead of the file
+            // The index is put back only on success, because its in-memory state may be ahead of
+            // the file.
             let (index, store) = match open.take() {
                 Some((index, store)) => (Some(index), store),
                 None => (None, self.open_store()?),

@@ -66,7 +66,7 @@ fn each_wrong_answer_is_named() {
             let member = member(joining_directory());
             a.directory = Some(DirectoryAnswers { bind_name: "reader".into(), ..member });
         }),
-        // it makes keys, and gives no account to read with
+        // Open Directory issues keys, but provides no account for reading.
         ("directory.bind_name", |a| {
             a.directory = Some(DirectoryAnswers {
                 kind: DirectoryKind::OpenDirectory,

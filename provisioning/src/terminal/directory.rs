@@ -1,15 +1,16 @@
-//! The questions about an Active Directory.
+//! The setup prompts for an Active Directory.
 
 use posthouse_sources::join::Shown;
 
 use super::{Aborted, Console, Look, listed, question, yes};
 use crate::{Answers, DirectoryAnswers, DirectoryJoinAnswers, Password};
 
-/// What is said when there is to be no directory for now.
+/// The message that is shown if the administrator skips the directory.
 const LATER: &str =
     "It can be joined later, on the page Membership or by `posthouse directory join`.";
 
-/// Asks whether there is a directory, and what is needed for it, until it can be used or is given up for now.
+/// Asks whether to use a directory, and prompts for its details until they work or the
+/// administrator skips it.
 pub(super) fn ask(
     console: &mut dyn Console,
     host: &str,
@@ -39,7 +40,7 @@ pub(super) fn ask(
     }
 }
 
-/// Asks by whom it is joined, or only read.
+/// Prompts for the credentials with which the directory is joined or only read.
 fn account(console: &mut dyn Console, directory: &mut DirectoryAnswers) -> Result<(), Aborted> {
     console.say(
         "Joining makes an account for this cluster there: people sign on with their tickets.",
@@ -61,7 +62,8 @@ fn account(console: &mut dyn Console, directory: &mut DirectoryAnswers) -> Resul
     Ok(())
 }
 
-/// Looks at the directory, and asks about what an administrator can agree to. `None`: it does not work like this.
+/// Probes the directory, and asks the administrator to accept an untrusted certificate or the
+/// takeover of an existing account. Returns `None` if these answers do not work.
 fn overcome(
     console: &mut dyn Console,
     host: &str,
@@ -93,11 +95,11 @@ fn overcome(
     }
 }
 
-/// Asks whether a certificate is that of the directory.
+/// Asks the administrator to verify the controller's certificate.
 fn agree(console: &mut dyn Console, shown: &Shown) -> Result<bool, Aborted> {
     console.say("The controller shows a certificate that no authority known here has signed:")?;
     console.say(&format!("  {}", shown.subject))?;
-    // half of it a line: it is compared by eye
+    // The fingerprint is split over two lines, because it is compared by eye.
     let pairs: Vec<&str> = shown.fingerprint.split(':').collect();
     for half in pairs.chunks(16) {
         console.say(&format!("  {}", half.join(":")))?;

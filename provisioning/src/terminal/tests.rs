@@ -99,7 +99,7 @@ fn the_end_of_input_and_a_no_at_the_end_abort() {
     }
 }
 
-/// What is typed before and after the questions about the directory.
+/// Surrounds the replies to the directory prompts with the rest of the setup input.
 fn with_directory(answers: &[&'static str]) -> Vec<&'static str> {
     let before = ["1", "", "", "", "", "long-enough-1", "long-enough-1", "y"];
     [&before[..], answers, &[""]].concat()
@@ -153,7 +153,8 @@ fn a_directory_is_looked_at_before_anything_is_made_until_it_can_be_joined() {
             Ok(())
         }
     };
-    // a wrong password, then another user with the right one, who takes the account over
+    // The first attempt has a wrong password. The second uses another user with the correct
+    // password and takes over the account.
     let first = ["ad.example.test", "", "", "", "wrong", "yes", ""];
     let second = ["", "dc1, dc2", "", "joiner", "right", "y", "y"];
     let (answers, said) = run_with(&with_directory(&[first, second].concat()), &look);
@@ -166,7 +167,7 @@ fn a_directory_is_looked_at_before_anything_is_made_until_it_can_be_joined() {
         assert!(said.contains(part), "{part}: {said}");
     }
 
-    // a certificate is taken only by a clear yes
+    // A certificate is accepted only after an explicit yes.
     let given_up = ["ad.example.test", "", "", "", "wrong", "", "n"];
     let (answers, said) = run_with(&with_directory(&given_up), &look);
     assert!(answers.unwrap().directory.is_none());

@@ -1,4 +1,4 @@
-//! Who may use the set-up pages: one browser that knows the code.
+//! Authentication for the web-based setup, which admits one browser that knows the one-time code.
 
 use std::time::{Duration, Instant};
 
@@ -6,24 +6,23 @@ use parking_lot::Mutex;
 use rand::Rng;
 use subtle::ConstantTimeEq;
 
-/// How long the browser that is inside may be silent before another one may come in.
+/// How long the active browser may be idle before another one can log in.
 const PATIENCE: Duration = Duration::from_secs(30 * 60);
-/// Wrong codes before a pause.
+/// The number of wrong codes that triggers a lockout.
 const FREE_ATTEMPTS: u32 = 5;
-/// The first pause; each further wrong code doubles it.
+/// The duration of the first lockout. Each further wrong code doubles it.
 const FIRST_PAUSE: Duration = Duration::from_secs(30);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 
-/// What a code brings.
+/// The result of submitting a code.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Knock {
-    /// Come in with this token.
+    /// The code was accepted, and this is the session token.
     Open(String),
-    /// Wrong code.
     Wrong,
-    /// Right code, but another browser is inside.
+    /// The code is correct, but another browser has the session.
     InUse,
-    /// Too many wrong codes; so many seconds to wait.
+    /// Too many wrong codes were submitted. The value is the number of seconds to wait.
     Wait(u64),
 }
 
@@ -33,7 +32,7 @@ struct Inner {
     blocked_until: Option<Instant>,
 }
 
-/// The door of the set-up pages.
+/// The single login session of the web-based setup.
 pub(super) struct Door {
     code: String,
     now: Box<dyn Fn() -> Instant + Send + Sync>,
@@ -46,7 +45,8 @@ impl Door {
         Self { code: normalized(&code), now, inner: Mutex::new(inner) }
     }
 
-    /// Tries a code; `token` is what the browser has from before, if anything.
+    /// Attempts a login with `code`. `token` is the browser's existing session token, if it has
+    /// one.
     pub(super) fn knock(&self, code: &str, token: Option<&str>) -> Knock {
         let now = (self.now)();
         let mut inner = self.inner.lock();
@@ -78,7 +78,7 @@ impl Door {
         Knock::Open(fresh)
     }
 
-    /// Whether this is the token of the browser inside; it then counts as active.
+    /// Returns whether `token` belongs to the active session, and resets the idle timer if it does.
     pub(super) fn is_inside(&self, token: &str) -> bool {
         let now = (self.now)();
         let mut inner = self.inner.lock();
@@ -91,7 +91,7 @@ impl Door {
         same && fresh
     }
 
-    /// Seconds until the next code is looked at.
+    /// Returns the number of seconds until the current lockout ends.
     pub(super) fn wait(&self) -> Option<u64> {
         let now = (self.now)();
         let until = self.inner.lock().blocked_until.filter(|until| *until > now)?;
@@ -99,7 +99,6 @@ impl Door {
     }
 }
 
-/// Compares without telling by its time where two texts differ.
 fn same(a: &str, b: &str) -> bool {
     a.as_bytes().ct_eq(b.as_bytes()).into()
 }

@@ -1,4 +1,5 @@
-//! Restoring a backup by the set-up page: it comes in parts, and is read while it comes, so that the disk needs no room for the file.
+//! Restores an uploaded backup file during web-based setup. The file arrives in chunks and is
+//! processed as a stream, so it needs no disk space.
 
 use std::sync::Arc;
 
@@ -20,21 +21,22 @@ use tokio::{
 use super::{Fetching, Refusal, Shared, WebSetup, admit};
 use crate::Password;
 
-/// Largest part in bytes.
+/// The maximum size of a chunk, in bytes.
 const PART: usize = 1 << 20;
-/// Parts that wait to be read.
+/// The number of chunks that can wait to be processed.
 const WAITING: usize = 4;
 
-/// Makes the first node of a domain of its backup.
+/// Restores a backup as the first node of a domain.
 pub trait Restorer: Send + Sync + 'static {
-    /// Reads the backup as it comes; returns the host name that the node has taken over. After an error the node is blank.
+    /// Restores from a stream of chunks, and returns the host name that the node has taken over.
+    /// After an error, the node is blank.
     fn restore(
         &self,
         passphrase: Password,
         parts: mpsc::Receiver<Bytes>,
     ) -> BoxFuture<Result<String, String>>;
 
-    /// The same of a restore point; `None`: the newest one. `told` hears how far it is.
+    /// Restores from a restore point, or from the newest one for `None`, and reports to `progress`.
     fn restore_point(
         &self,
         repository: Repository,
@@ -43,14 +45,14 @@ pub trait Restorer: Send + Sync + 'static {
     ) -> BoxFuture<Result<String, String>>;
 }
 
-/// A backup that is coming.
+/// A backup upload in progress.
 pub(super) struct Coming {
-    /// `None`: all of it has come.
+    /// The sender for further chunks, or `None` once the upload is complete.
     parts: Option<mpsc::Sender<Bytes>>,
     received: u64,
     size: u64,
     work: JoinHandle<Result<String, String>>,
-    /// What came of the work, once somebody has waited for it.
+    /// The result of the task, cached after it has been awaited.
     outcome: Option<Result<String, String>>,
 }
 
@@ -68,12 +70,12 @@ struct Place {
 #[derive(Serialize)]
 struct Received {
     received: u64,
-    /// Host name of the node, once all is restored.
+    /// The node's host name, once the restore is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<String>,
 }
 
-/// Its two operations.
+/// Returns the routes that start an upload and receive its chunks.
 pub(super) fn routes() -> Router<Arc<WebSetup>> {
     let part = put(take_part).layer(DefaultBodyLimit::max(PART));
     Router::new()
@@ -89,7 +91,7 @@ pub(super) fn restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, Refusal> {
     })
 }
 
-/// Begins; what came of an earlier attempt does not count any more.
+/// Starts an upload and discards any earlier attempt.
 async fn begin(
     State(setup): Shared,
     headers: HeaderMap,
@@ -99,7 +101,7 @@ async fn begin(
     let restorer = restorer(&setup)?;
     let mut coming = setup.coming.lock().await;
     if let Some(mut before) = coming.take() {
-        // without more parts it ends by itself, and leaves the node blank
+        // Closing the channel ends the earlier restore, which leaves the node blank.
         before.parts = None;
         let _ = before.outcome().await;
     }
@@ -119,14 +121,14 @@ async fn begin(
     Ok(Json(Received { received: 0, host: None }))
 }
 
-/// Takes the next part. One that was taken already may come again: the answer may have been lost.
+/// Accepts the next chunk. A chunk may be repeated, because its response may have been lost.
 async fn take_part(
     State(setup): Shared,
     headers: HeaderMap,
     Query(place): Query<Place>,
     part: Bytes,
 ) -> Result<Json<Received>, Refusal> {
-    // the last part may come again when the node is set up by it
+    // The last chunk may be repeated after it has completed the setup.
     let is_done = setup.done.borrow().is_some();
     if !is_done {
         admit(&setup, &headers)?;
@@ -171,7 +173,7 @@ pub(super) fn refused(reason: &str) -> Refusal {
 }
 
 impl Coming {
-    /// Waits until the backup is restored.
+    /// Waits until the restore has finished.
     async fn outcome(&mut self) -> Result<String, Refusal> {
         let outcome = match &self.outcome {
             Some(outcome) => outcome,

@@ -1,4 +1,5 @@
-//! Restoring by the set-up page from the place of a plan: the node fetches the restore point itself, and the page asks how far it is.
+//! Restores from a backup target during web-based setup. The node fetches the restore point itself,
+//! and the browser polls for progress.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,9 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::{Refusal, Shared, WebSetup, admit, restore::refused};
 use crate::Password;
 
-/// How long a question waits for the end.
+/// How long a progress request waits for the restore to finish.
 const WAIT: Duration = Duration::from_secs(2);
-/// How long the node waits for the page to hear of the end, before it begins to serve.
+/// How long the node waits for the browser to see the result before it starts its services.
 const HEARING: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
@@ -25,7 +26,7 @@ struct Backups {
     location: Location,
     secret: Option<Password>,
     passphrase: Password,
-    /// Which one to restore.
+    /// The restore point. `None` selects the newest one.
     point: Option<u64>,
 }
 
@@ -34,14 +35,14 @@ struct Points {
     items: Vec<PointInfo>,
 }
 
-/// How far a point has come back.
+/// The progress of a restore.
 #[derive(Clone, Default, Serialize)]
 pub struct Fetching {
-    /// Bytes of messages that are back.
+    /// The number of message bytes restored so far.
     pub bytes: u64,
-    /// Host name of the node, once all is restored.
+    /// The node's host name, once the restore is complete.
     pub host: Option<String>,
-    /// What was missing or damaged at the place.
+    /// The items that were missing or damaged on the backup target.
     pub lost: Vec<String>,
     #[serde(skip)]
     error: Option<String>,
@@ -72,7 +73,7 @@ async fn points(
     Ok(Json(Points { items }))
 }
 
-/// It goes on when the page is closed.
+/// Starts the restore, which continues even if the browser is closed.
 async fn begin(
     State(setup): Shared,
     headers: HeaderMap,

@@ -68,7 +68,7 @@ impl World {
         json(self.send(request).await).await["stage"].clone()
     }
 
-    /// Gives the code and returns the cookie.
+    /// Submits the setup code and returns the session cookie.
     async fn enter(&self) -> String {
         let response = self.post("/code", "", json!({ "code": CODE })).await;
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
@@ -116,7 +116,7 @@ fn directory() -> Value {
     })
 }
 
-/// A directory to be joined through this controller.
+/// Returns a request to join a directory through this controller.
 fn joined(controller: &str) -> Value {
     json!({
         "host": "mail.example.test",
@@ -236,7 +236,7 @@ async fn the_password_is_in_no_file_of_the_node() {
     assert!(files > 3);
 }
 
-/// A cluster that takes one node, or says why not.
+/// A fake cluster that accepts a node, or refuses it with a reason.
 #[derive(Default)]
 struct FakeCluster {
     refuses: Option<&'static str>,

@@ -1,4 +1,5 @@
-//! What the set-up pages send and get. The TypeScript side is `node/web/src/setup`.
+//! The request and response types of the setup API. Their TypeScript counterparts are in
+//! `node/web/src/setup`.
 
 use std::path::Path;
 
@@ -24,10 +25,10 @@ pub(super) struct ChecksRequest {
 
 #[derive(Debug, Serialize)]
 struct Suggestions {
-    /// Full name of the machine; empty if it has none.
+    /// The machine's fully qualified name, or empty if it has none.
     host: String,
     mail_domain: String,
-    /// What the machine can be called within a domain.
+    /// The machine's short name within a domain.
     computer: String,
     data_folder: String,
 }
@@ -105,7 +106,7 @@ impl From<&Check> for CheckAnswer {
 
 #[derive(Deserialize)]
 pub(super) struct DirectoryRequest {
-    /// Mail domain that accounts would be mapped into; only for the preview.
+    /// The mail domain into which accounts would be mapped. It is used only for the preview.
     #[serde(default)]
     pub(super) mail_domain: String,
     #[serde(default)]
@@ -139,7 +140,7 @@ impl DirectoryRequest {
             ca_file: None,
             bind_name: self.bind_name,
             bind_password: self.bind_password,
-            // a page names no files of the node
+            // A web request must not refer to files on the node.
             join: self.join.map(|join| DirectoryJoinAnswers { password_file: None, ..join }),
             base: self.base,
             user_filter: self.user_filter,
@@ -148,10 +149,10 @@ impl DirectoryRequest {
     }
 }
 
-/// A directory that is to be joined.
+/// A request to check whether a directory can be joined.
 #[derive(Deserialize)]
 pub(super) struct LookRequest {
-    /// Host name of the node.
+    /// The node's host name.
     host: String,
     directory: DirectoryRequest,
 }
@@ -166,7 +167,7 @@ impl LookRequest {
     }
 }
 
-/// A certificate from no known authority, for comparing.
+/// An untrusted certificate, for the administrator to verify.
 #[derive(Debug, Serialize)]
 struct CertificateAnswer {
     subject: String,
@@ -174,7 +175,7 @@ struct CertificateAnswer {
     fingerprint: String,
 }
 
-/// Whether a directory can be joined.
+/// The result of checking whether a directory can be joined.
 #[derive(Debug, Serialize)]
 pub(super) struct LookAnswer {
     ready: bool,
@@ -250,7 +251,7 @@ impl JoinRequest {
     }
 }
 
-/// What can be seen in a code without asking anybody.
+/// The addresses that an invitation code contains.
 #[derive(Debug, Serialize)]
 pub(super) struct CodeAnswer {
     pub(super) addresses: Vec<String>,
@@ -260,10 +261,10 @@ pub(super) struct CodeAnswer {
 pub(super) struct DoneAnswer {
     done: bool,
     address: String,
-    /// What was done besides making the domain.
+    /// The machine account, if a directory was joined.
     #[serde(skip_serializing_if = "Option::is_none")]
     joined: Option<String>,
-    /// What did not work, and how to go on.
+    /// The steps that failed, and how to complete them.
     warnings: Vec<String>,
     next: Vec<String>,
 }
@@ -306,7 +307,7 @@ struct Entry {
     state: &'static str,
 }
 
-/// What would be mapped from a source.
+/// A preview of the accounts that would be mapped from a source.
 #[derive(Debug, Serialize)]
 pub(super) struct PreviewAnswer {
     controller: String,
@@ -318,7 +319,7 @@ pub(super) struct PreviewAnswer {
     warnings: Vec<String>,
 }
 
-/// Longest sample of a preview.
+/// The maximum number of sample accounts in a preview.
 const SAMPLE: usize = 50;
 
 impl From<posthouse_sources::Preview> for PreviewAnswer {

@@ -1,11 +1,11 @@
-//! What the targets share: inputs to begin with.
+//! Helpers that the fuzz targets share for building seed inputs.
 
 use std::path::PathBuf;
 
-/// Environment variable that names the corpus folder of the target that runs.
+/// The environment variable that names the corpus directory of the running target.
 const FOLDER: &str = "POSTHOUSE_FUZZ_CORPUS";
 
-/// Writes inputs to begin with into the corpus folder, before the fuzzer reads it.
+/// Writes seed inputs into the corpus directory before the fuzzer reads it.
 pub fn seed(seeds: impl IntoIterator<Item = impl AsRef<[u8]>>) {
     let Some(folder) = std::env::var_os(FOLDER).map(PathBuf::from) else { return };
     for (number, seed) in seeds.into_iter().enumerate() {
@@ -14,7 +14,7 @@ pub fn seed(seeds: impl IntoIterator<Item = impl AsRef<[u8]>>) {
     }
 }
 
-/// An element of DER.
+/// Encodes a DER element.
 pub fn tlv(tag: u8, content: impl AsRef<[u8]>) -> Vec<u8> {
     let content = content.as_ref();
     let mut out = vec![tag];
@@ -26,7 +26,7 @@ pub fn tlv(tag: u8, content: impl AsRef<[u8]>) -> Vec<u8> {
     out
 }
 
-/// Elements within an element.
+/// Encodes a constructed DER element from its encoded children.
 pub fn nest(tag: u8, parts: &[Vec<u8>]) -> Vec<u8> {
     tlv(tag, parts.concat())
 }

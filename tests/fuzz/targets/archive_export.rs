@@ -1,4 +1,4 @@
-//! An export of the archive, and the record in it: see [`posthouse_archive::check_export`].
+//! Fuzzes archive exports and the records in them. See [`posthouse_archive::verify_export`].
 #![no_main]
 
 use std::io::Cursor;

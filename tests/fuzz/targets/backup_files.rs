@@ -1,4 +1,4 @@
-//! Names and files at the place of a backup: see [`posthouse_backup::fuzz`].
+//! Fuzzes the file names and file contents of a backup target. See [`posthouse_backup::fuzz`].
 #![no_main]
 
 const SEEDS: &[&str] =

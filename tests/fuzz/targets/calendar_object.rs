@@ -1,4 +1,4 @@
-//! An object of a calendar: see [`posthouse_groupware::fuzz::calendar`].
+//! Fuzzes calendar objects. See [`posthouse_groupware::fuzz::calendar`].
 #![no_main]
 
 use posthouse_groupware::fuzz::{CALENDARS, calendar};

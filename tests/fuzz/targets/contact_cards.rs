@@ -1,4 +1,4 @@
-//! A file of contacts: see [`posthouse_groupware::fuzz::contacts`].
+//! Fuzzes contact files. See [`posthouse_groupware::fuzz::contacts`].
 #![no_main]
 
 use posthouse_groupware::fuzz::{CONTACTS, contacts};

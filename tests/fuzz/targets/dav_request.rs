@@ -1,11 +1,12 @@
-//! A request of a calendar program: see [`posthouse_dav::fuzz`]. The first byte says what of it.
+//! Fuzzes the parsers of DAV requests. The first byte selects the parser. See
+//! [`posthouse_dav::fuzz`].
 #![no_main]
 
 use posthouse_dav::fuzz::{headers, mkcol, path, posted, propfind, proppatch, report, seeds, xml};
 
 const PARSERS: [fn(&[u8]); 8] = [xml, propfind, proppatch, mkcol, report, posted, path, headers];
 
-/// The inputs of the tests, for each of the parsers.
+/// Returns the inputs of the unit tests, once for each parser.
 fn begin() -> Vec<Vec<u8>> {
     let mut inputs = seeds();
     inputs.extend([

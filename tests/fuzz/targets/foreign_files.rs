@@ -1,4 +1,5 @@
-//! What other servers keep in files: see [`posthouse_import::fuzz::files`].
+//! Fuzzes the file formats that are imported from other servers. See
+//! [`posthouse_import::fuzz::files`].
 #![no_main]
 
 const SEEDS: &[&[u8]] = &[

@@ -1,4 +1,4 @@
-//! What another IMAP server answers: see [`posthouse_import::imap::fuzz`].
+//! Fuzzes the responses of a remote IMAP server. See [`posthouse_import::imap::fuzz`].
 #![no_main]
 
 const SEEDS: &[&str] = &[

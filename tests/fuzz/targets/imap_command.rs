@@ -1,4 +1,4 @@
-//! What an IMAP client sends, as a stream: see [`posthouse_imap::codec::fuzz_command`].
+//! Fuzzes the command stream of an IMAP client. See [`posthouse_imap::codec::fuzz_command`].
 #![no_main]
 
 const SEEDS: &[&str] = &[

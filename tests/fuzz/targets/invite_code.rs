@@ -1,4 +1,4 @@
-//! Codes of invites: see [`posthouse_cluster::fuzz::invite_code`].
+//! Fuzzes cluster invite codes. See [`posthouse_cluster::fuzz::invite_code`].
 #![no_main]
 
 use posthouse_cluster::join::InviteCode;

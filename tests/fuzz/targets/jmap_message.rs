@@ -1,4 +1,5 @@
-//! A message as an email of JMAP and as the document that shows it: see [`posthouse_jmap::fuzz_message`].
+//! Fuzzes the conversion of a message to a JMAP Email and to the document that displays it. See
+//! [`posthouse_jmap::fuzz_message`].
 #![no_main]
 
 const SEEDS: [&str; 3] = [

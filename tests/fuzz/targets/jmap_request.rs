@@ -1,4 +1,5 @@
-//! A request of JMAP with its references and patches: see [`posthouse_jmap::codec::fuzz`].
+//! Fuzzes JMAP requests, including result references and patches. See
+//! [`posthouse_jmap::codec::fuzz`].
 #![no_main]
 
 const SEEDS: [&str; 2] = [

@@ -1,7 +1,9 @@
-//! What a new node and a member say to each other: see [`posthouse_cluster::fuzz::join_message`].
+//! Fuzzes the messages between a joining node and a cluster member. See
+//! [`posthouse_cluster::fuzz::join_message`].
 #![no_main]
 
-/// Refusals: used, a level, a reason; and a knock with a request and two short signatures.
+/// Three rejections (code already used, a level, a free-text reason) and a join request with two
+/// short signatures.
 const SEEDS: &[&[u8]] = &[
     b"\x01\x01\0",
     b"\x01\x01\x05\x03",

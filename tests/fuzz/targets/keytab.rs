@@ -1,4 +1,4 @@
-//! An uploaded keytab: see [`posthouse_auth::fuzz::keytab`].
+//! Fuzzes uploaded keytabs. See [`posthouse_auth::fuzz::keytab`].
 #![no_main]
 
 use posthouse_auth::fuzz::{KEYTAB, keytab};

@@ -1,4 +1,4 @@
-//! A search filter in BER, down to whom it finds: see [`posthouse_ldap::fuzz::filter`].
+//! Fuzzes the decoding and evaluation of BER search filters. See [`posthouse_ldap::fuzz::filter`].
 #![no_main]
 
 use posthouse_fuzz::{nest, tlv};

@@ -1,4 +1,4 @@
-//! What an LDAP client sends, as a stream: see [`posthouse_ldap::fuzz::messages`].
+//! Fuzzes the message stream of an LDAP client. See [`posthouse_ldap::fuzz::messages`].
 #![no_main]
 
 use posthouse_fuzz::{nest, tlv};

@@ -1,4 +1,5 @@
-//! What somebody answers to the question for this node's site: see [`posthouse_sources::fuzz::pong`].
+//! Fuzzes the response to an LDAP ping, which asks for this node's Active Directory site. See
+//! [`posthouse_sources::fuzz::ping_response`].
 #![no_main]
 
 use posthouse_sources::fuzz::{PONG, pong};

@@ -1,7 +1,8 @@
-//! Frames between nodes: see [`posthouse_cluster::fuzz::link_frames`].
+//! Fuzzes the frames on links between nodes. See [`posthouse_cluster::fuzz::link_frames`].
 #![no_main]
 
-/// Size of the pieces, then frames: lengths of part and message, number, kind, service, zero, part.
+/// Each seed is a chunk size followed by frames. A frame holds the fragment length, message length,
+/// number, kind, service, zero padding and fragment.
 const SEEDS: &[&[u8]] = &[
     b"\x07\0\0\0\x03\0\0\0\x03\0\0\0\0\0\0\0\x01\x01\x10\0\0abc",
     b"\x40\0\0\0\x02\0\0\0\x05\0\0\0\0\0\0\0\x01\x01\x10\0\0ab\0\0\0\0\0\0\0\0\x80\0\0\0\0\0\0\x01\x06\0\0\0\0\0\0\x03\0\0\0\x05\0\0\0\0\0\0\0\x01\x01\x10\0\0cde",

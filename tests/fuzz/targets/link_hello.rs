@@ -1,7 +1,8 @@
-//! The first message between nodes: see [`posthouse_cluster::fuzz::link_hello`].
+//! Fuzzes the hello message that opens a link between nodes. See
+//! [`posthouse_cluster::fuzz::link_hello`].
 #![no_main]
 
-/// Version, level, from, to, class; and one of a later version, which is longer.
+/// A hello (version, level, sender, receiver, class), and a longer one of a later version.
 const SEEDS: &[&[u8]] = &[
     b"\x01\0\0\0\x02\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x01",
     b"\x02\0\0\0\x09\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x02more",

@@ -1,4 +1,4 @@
-//! What is attached to any mail: archives, Office files and winmail.dat too.
+//! Fuzzes attachment inspection, including archives, Office files and winmail.dat.
 #![no_main]
 
 const SEEDS: &[&str] = &[

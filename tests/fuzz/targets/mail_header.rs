@@ -1,4 +1,5 @@
-//! The header of a submitted message: what is completed has one From and no Bcc.
+//! Fuzzes the header completion of submitted messages. The result must have exactly one From field
+//! and no Bcc field.
 #![no_main]
 
 use posthouse_cluster::Timestamp;

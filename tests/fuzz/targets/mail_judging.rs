@@ -1,4 +1,5 @@
-//! Any message of a stranger: rating, words, forged fields, reports of other servers.
+//! Fuzzes the filtering of external mail: spam score, Bayes tokens, forged header fields and
+//! reports from other servers.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_filter::fuzz::messages()), |data: &[u8]| {

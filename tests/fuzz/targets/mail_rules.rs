@@ -1,4 +1,5 @@
-//! Scripts of users, and what the pages read back of them. The first line ends the script, the rest is the message.
+//! Fuzzes Sieve scripts and their conversion to the rules that the web UI shows. A NUL byte
+//! separates the script from the message.
 #![no_main]
 
 use posthouse_filter::rules::{Answers, Mail, Script, UserRules};

@@ -1,9 +1,10 @@
-//! Envelope and body structure of any mail: bounded, and offsets in order. What is searched in it: see [`posthouse_store::fuzz::search`].
+//! Fuzzes the envelope and body structure parser, whose result must be bounded and have ordered
+//! offsets. For the searchable text, see [`posthouse_store::fuzz::search`].
 #![no_main]
 
 use posthouse_store::{Part, Structure};
 
-/// Number of parts in and below this one.
+/// Checks the depth and offsets of a part, and returns the number of parts in its subtree.
 fn check(part: &Part, length: usize, depth: usize) -> usize {
     assert!(depth <= Structure::MAX_DEPTH + 1, "too deep");
     assert!(part.header <= part.body && part.body <= part.end && part.end as usize <= length);

@@ -1,4 +1,5 @@
-//! Policies (MTA-STS), Received fields, rewritten senders, times, invitations, and certificates of next hops (DANE).
+//! Fuzzes MTA-STS policies, Received fields, rewritten senders, timestamps, invitations and
+//! next-hop certificates (DANE).
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_smtp::fuzz::TEXTS), |data: &[u8]| {

@@ -1,4 +1,4 @@
-//! NTLM messages, with SPNEGO around them or without: see [`posthouse_auth::fuzz::ntlm`].
+//! Fuzzes NTLM messages, both raw and wrapped in SPNEGO. See [`posthouse_auth::fuzz::ntlm`].
 #![no_main]
 
 use posthouse_auth::fuzz::NTLM_NEGOTIATE;
@@ -7,11 +7,12 @@ use posthouse_fuzz::{nest, tlv};
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
 
-/// AV pairs as the target information of the fuzzed exchange has them, with flags and channel bindings of the client.
+/// Returns the AV pairs of the fuzzed exchange's target information, plus the client's flags and
+/// channel bindings.
 fn pairs() -> Vec<u8> {
     let wide = |text: &str| text.bytes().flat_map(|byte| [byte, 0]).collect::<Vec<u8>>();
     let pair = |id: u8, value: Vec<u8>| [vec![id, 0, value.len() as u8, 0], value].concat();
-    // 1970 as FILETIME: the clock of the fuzzed exchange
+    // The clock of the fuzzed exchange is at the Unix epoch, given here as a FILETIME.
     let time = 116_444_736_000_000_000u64.to_le_bytes().to_vec();
     [
         pair(2, wide("MAIL")),

@@ -1,4 +1,4 @@
-//! What a POP3 client sends, as a stream: see [`posthouse_pop3::codec::fuzz_command`].
+//! Fuzzes the command stream of a POP3 client. See [`posthouse_pop3::codec::fuzz_command`].
 #![no_main]
 
 const SEEDS: &[&str] = &[

@@ -1,4 +1,5 @@
-//! Any bytes as a message to a POP3 client: see [`posthouse_pop3::codec::fuzz_message`].
+//! Fuzzes the encoding of arbitrary bytes as a POP3 message response. See
+//! [`posthouse_pop3::codec::fuzz_message`].
 #![no_main]
 
 const SEEDS: &[&str] =

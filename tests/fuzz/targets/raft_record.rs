@@ -1,7 +1,9 @@
-//! A segment of the Raft log and what is in its records: see [`posthouse_cluster::fuzz::segment`].
+//! Fuzzes a Raft log segment and the payloads of its records. See
+//! [`posthouse_cluster::fuzz::segment`].
 #![no_main]
 
-/// Raw, and as recipes: kind, flags, index and length of each record, then its payload.
+/// Seeds are raw segments or record descriptions: the kind, flags, index and length of each record,
+/// followed by its payload.
 const SEEDS: &[&[u8]] = &[
     b"\x01\x02\x01\0\x03\x03\x01\x01\x01\x01\x01\x03two\x01\x04\x07\x05seven\x01\x01\x02\0",
     b"\x01\x05\0\0\x04\x03\x01\x02\x03\x01\x03\0\x04\x04\x08\x04\x03\x01\x07\0\x07\0\0\0",

@@ -1,4 +1,4 @@
-//! What clamd, an ICAP server, a milter, spamd and rspamd answer.
+//! Fuzzes the responses of clamd, ICAP servers, milters, spamd and rspamd.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_filter::fuzz::ANSWERS), |data: &[u8]| {

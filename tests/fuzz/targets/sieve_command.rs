@@ -1,4 +1,5 @@
-//! Commands of ManageSieve, whole and byte by byte.
+//! Fuzzes the ManageSieve command parser. Bytes after a complete command must not change the
+//! result.
 #![no_main]
 
 use posthouse_managesieve::codec::parse;

@@ -1,4 +1,4 @@
-//! Command lines of SMTP: see [`posthouse_smtp::codec::fuzz_command`].
+//! Fuzzes SMTP command lines. See [`posthouse_smtp::codec::fuzz_command`].
 #![no_main]
 
 const SEEDS: &[&str] = &[

@@ -1,4 +1,5 @@
-//! The message behind DATA, whole and in pieces: see [`posthouse_smtp::codec::fuzz_data`].
+//! Fuzzes the message data that follows DATA, both in one buffer and in chunks. See
+//! [`posthouse_smtp::codec::fuzz_data`].
 #![no_main]
 
 const SEEDS: &[&str] = &["a\r\n.\r\n", "..\r\n.a\r\n\r\n.\r\n", "x\n.\n\r\n.\r\n", ".\r\nQUIT\r\n"];

@@ -1,4 +1,4 @@
-//! A Negotiate token and the ticket in it: see [`posthouse_auth::fuzz::token`].
+//! Fuzzes Negotiate tokens and the Kerberos tickets in them. See [`posthouse_auth::fuzz::token`].
 #![no_main]
 
 use posthouse_fuzz::{nest, tlv};
@@ -7,7 +7,7 @@ const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
 
-/// An AP-REQ (RFC 4120 §5.5.1).
+/// Encodes an AP-REQ (RFC 4120 §5.5.1).
 fn ap_req() -> Vec<u8> {
     let field = |number: u8, content: Vec<u8>| tlv(0xA0 | number, content);
     let number = |number: u8| tlv(0x02, [number]);

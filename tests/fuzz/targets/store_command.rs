@@ -1,4 +1,4 @@
-//! A command of a store, applied: see [`posthouse_store::fuzz::command`].
+//! Fuzzes the application of commands to a store. See [`posthouse_store::fuzz::command`].
 #![no_main]
 
 use posthouse_store::fuzz::{command, command_seeds};

@@ -1,4 +1,4 @@
-//! A file with users that somebody saved: see [`posthouse_http::fuzz_table`].
+//! Fuzzes the parser of user import files. See [`posthouse_http::fuzz_table`].
 #![no_main]
 
 const SEEDS: &[&[u8]] = &[

@@ -1,4 +1,5 @@
-//! The address book with many people and nothing else, for `make bench`.
+//! Runs only the LDAP address book, filled with many users, for `make bench`.
+//!
 //! Usage: bench-address-book FOLDER PEOPLE PASSWORD READY-FILE
 
 use std::{path::Path, sync::Arc};
@@ -13,7 +14,7 @@ use posthouse_directory::{
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// Accounts of one change.
+/// The number of accounts per directory change.
 const BATCH: usize = 500;
 
 #[tokio::main]
@@ -32,7 +33,7 @@ async fn main() -> Result<()> {
     let options = AuthOptions { folder: folder.join("auth"), host: host.clone() };
     let auth = Authenticator::open(directory.clone(), options).await.map_err(|e| anyhow!(e))?;
     fill(&directory, &auth, people.parse()?, password, &env).await?;
-    // one user does the work of thousands
+    // The per-user limits are disabled because one user generates the load of thousands.
     for name in [key::LDAP_USER_SEARCHES, key::LDAP_USER_ENTRIES] {
         let change = SettingChange { name: name.to_owned(), value: Some("0".to_owned()) };
         directory.change(Actor::System("benchmark".to_owned()), Change::Set(change)).await?;

@@ -1,5 +1,5 @@
-//! Load for `make bench`: the same client against Posthouse and against what a user would run instead.
-//! Prints one JSON object with rates.
+//! The load generator of `make bench`. It runs the same client against Posthouse and against
+//! comparable servers, and prints the rates as one JSON object.
 
 use std::{
     net::SocketAddr,
@@ -28,7 +28,6 @@ mod etcd;
 #[path = "bench-client/ldap.rs"]
 mod ldap;
 
-/// No answer of a benchmark takes longer.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[tokio::main]
@@ -82,7 +81,8 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// A benchmark talks to servers on this machine with certificates of their own.
+/// Accepts any certificate, because benchmarks connect to local servers that use their own
+/// certificates.
 #[derive(Debug)]
 struct AnyCertificate;
 
@@ -149,7 +149,7 @@ impl Imap {
         Ok(imap)
     }
 
-    /// Sends a command and reads to its tagged answer; returns the bytes read.
+    /// Sends a command, reads up to its tagged response, and returns the number of bytes read.
     async fn command(&mut self, command: &str) -> Result<usize> {
         self.0.write_all(format!("x {command}\r\n").as_bytes()).await?;
         self.0.flush().await?;
@@ -192,7 +192,7 @@ fn literal_length(line: &[u8]) -> Option<usize> {
     std::str::from_utf8(&line[start + 1..]).ok()?.parse().ok()
 }
 
-/// A message of about 20 KiB whose words differ from message to message.
+/// Builds a message of about 20 KiB whose words depend on `number`.
 fn message(number: usize) -> Vec<u8> {
     let mut text = format!(
         "From: Sender {number} <sender{number}@remote.example>\r\nTo: user@example.test\r\n\
@@ -268,7 +268,7 @@ async fn imap(
     }))
 }
 
-/// Fills a folder with small messages: some are appended, the rest are copies of them.
+/// Fills a folder with small messages by appending some and copying them repeatedly.
 async fn fill(
     address: SocketAddr,
     user: &str,
@@ -290,11 +290,12 @@ async fn fill(
     Ok(serde_json::json!({ "filled": items as f64 / start.elapsed().as_secs_f64() }))
 }
 
-/// Bodies that differ, and their length in bytes.
+/// The number of distinct message bodies. `FILL_LENGTH` is their length in bytes.
 const FILL_DISTINCT: usize = 2_000;
 const FILL_LENGTH: usize = 2_000;
 
-/// Signs on, opens the full folder and reads its newest message: what a user waits for after a restart.
+/// Measures how long a user waits after a restart: the time to log in, select the filled folder and
+/// fetch its newest message.
 async fn first(address: SocketAddr, user: &str, password: &str) -> Result<serde_json::Value> {
     let start = Instant::now();
     let mut imap = Imap::sign_on(address, user, password).await?;

@@ -1,8 +1,8 @@
-//! What groups cost that have nothing to do: processor time and memory of a node of three, by the number of groups. Prints
-//! JSON.
+//! Measures the CPU time and memory that idle Raft groups cost one node of three, and prints JSON.
 //!
-//! `bench-idle-groups [GROUPS] [SECONDS] [FOLDER]`: three nodes in this process over mutual TLS on loopback, each the leader of a third of
-//! the groups; what is printed is a third of what the process uses.
+//! Usage: `bench-idle-groups [GROUPS] [SECONDS] [FOLDER]`. Three nodes run in this process over
+//! mutual TLS on loopback, and each leads a third of the groups. The printed values are a third of
+//! the process's usage.
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot begin should say so and end")]
 
 use std::{
@@ -53,11 +53,11 @@ async fn start(nodes: &[Node], number: u64, folder: &Path) -> Vec<Group> {
     groups
 }
 
-/// Seconds of processor time that this process has used.
+/// Returns the CPU time of this process in seconds.
 fn processor_time() -> f64 {
     let text = fs::read_to_string("/proc/self/stat").unwrap();
     let fields: Vec<&str> = text.rsplit(')').next().unwrap().split_whitespace().collect();
-    // user and system time in ticks, of which Linux reports 100 a second
+    // The fields are the user and system time in ticks, of which Linux reports 100 per second.
     (fields[11].parse::<f64>().unwrap() + fields[12].parse::<f64>().unwrap()) / 100.0
 }
 

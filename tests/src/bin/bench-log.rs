@@ -1,8 +1,8 @@
-//! How many proposals a second one group commits, against what the disk can sync.
+//! Compares the commit rate of one Raft group with the sync rate of the disk.
 //!
-//! `bench-log [FOLDER] [SECONDS]` prints one line
-//! for each number of proposers: commits a second, median and 99th percentile of the wait, and the
-//! ratio to the raw rate of write + fdatasync of the same size in the same folder and run.
+//! `bench-log [FOLDER] [SECONDS]` prints one line for each number of proposers: commits per second,
+//! the median and 99th percentile latency, and the ratio to the raw rate of write + fdatasync with
+//! the same size, directory and run.
 #![allow(clippy::unwrap_used)]
 
 use std::{
@@ -21,7 +21,7 @@ use posthouse_cluster::{
 
 const PAYLOAD: usize = 1024;
 
-/// Keeps nothing but its position: the rate is the log's.
+/// A state machine that stores only its applied position, so that the log determines the rate.
 struct Position(Database);
 
 impl StateMachine for Position {
@@ -53,7 +53,7 @@ impl StateMachine for Position {
     }
 }
 
-/// Syncs a second of one writer that overwrites a file that is already there.
+/// Returns the syncs per second of one writer that overwrites a preallocated file.
 fn raw_rate(folder: &Path, time: Duration) -> f64 {
     let file = fs::File::create(folder.join("raw")).unwrap();
     file.write_all_at(&vec![1; 16 << 20], 0).unwrap();
@@ -67,7 +67,7 @@ fn raw_rate(folder: &Path, time: Duration) -> f64 {
     syncs as f64 / start.elapsed().as_secs_f64()
 }
 
-/// Waits of all proposals, in microseconds, and how long it took.
+/// Returns the sorted latencies of all proposals in microseconds, and the elapsed time in seconds.
 async fn commits(group: &Group, proposers: usize, time: Duration) -> (Vec<u64>, f64) {
     let start = Instant::now();
     let tasks: Vec<_> = (0..proposers)

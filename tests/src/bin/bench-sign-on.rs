@@ -1,8 +1,10 @@
-//! Sign-ons per second against a domain controller of the lab, in turns with the same without our program: a bare loop that accepts
-//! tickets with MIT's library, and a bare loop of LDAP binds. Prints a JSON list of rounds.
+//! Measures logins per second against the lab's domain controller, alternating with two baselines
+//! without Posthouse: a loop that accepts tickets with MIT Kerberos, and a loop of LDAP binds.
+//! Prints a JSON list of rounds.
 //!
-//! Usage: bench-sign-on ROUNDS TICKETS PASSWORDS   so many sign-ons in each round
-//! It starts itself as `tickets` and `accept`, because the library finds ticket cache and keytab by the environment.
+//! Usage: `bench-sign-on ROUNDS TICKETS PASSWORDS`, where TICKETS and PASSWORDS are the numbers of
+//! logins per round. The program runs itself as `tickets` and `accept`, because the Kerberos
+//! library locates the credential cache and the keytab through environment variables.
 
 use std::{
     io::{BufRead, Write},
@@ -32,7 +34,7 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-/// One for each client who signs on by password: tries of one account go one after another.
+/// One user per password client, because the login attempts of one account are serialised.
 const USERS: [&str; 6] = ["alice", "bob", "carol", "dave", "heidi", "juergen"];
 
 fn main() -> Result<()> {
@@ -46,7 +48,7 @@ fn main() -> Result<()> {
                 (rounds.parse()?, tickets.parse()?, passwords.parse()?);
             lab::run(move |lab| async move {
                 let (alone, shared) = (site(&lab).await?, site(&lab).await?);
-                // what is not there only has to be known of
+                // The nodes only have to be listed in the directory. They do not have to run.
                 for id in [1, 2] {
                     let host = format!("node{id}.example.test");
                     let node = NodeInfo { id, host, ..NodeInfo::default() };
@@ -70,10 +72,10 @@ fn main() -> Result<()> {
     }
 }
 
-/// Clients who sign on by ticket at the same time: a company comes to work.
+/// The number of concurrent Kerberos clients, which models the start of a working day.
 const TICKET_CLIENTS: usize = 200;
 
-/// The program lets the library work on so many threads.
+/// Returns the number of threads on which the server calls the Kerberos library.
 fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from) + 1
 }
@@ -118,7 +120,7 @@ async fn round(
     }))
 }
 
-/// Does something so many times, by some clients at a time; how often in a second.
+/// Runs `work` `count` times on `clients` concurrent tasks, and returns the rate per second.
 async fn rate<F>(
     count: usize,
     clients: usize,
@@ -169,7 +171,8 @@ fn decoded(lines: &[u8]) -> Result<Vec<Vec<u8>>> {
     lines.lines().map(|line| Ok(STANDARD.decode(line?)?)).collect()
 }
 
-/// Lines with a token each: no token is taken twice.
+/// Returns `count` tokens, one per line. Each login needs its own token, because replays are
+/// rejected.
 async fn tokens(lab: &AdLab, count: usize) -> Result<Vec<u8>> {
     let ccache = lab.kinit(USERS[0]).await?;
     let mut command = lab.exec("mail", std::env::current_exe()?);
@@ -191,7 +194,7 @@ fn tickets(service: &str, count: usize) -> Result<()> {
     Ok(out.flush()?)
 }
 
-/// The bare loop, in a process whose keytab and cache of replays are like those of the program.
+/// Runs the baseline loop in a process whose keytab and replay cache match those of the server.
 async fn bare_tickets(lab: &AdLab, tokens: &[u8]) -> Result<f64> {
     use tokio::io::AsyncWriteExt;
     let replays = tempfile::tempdir()?;

@@ -1,5 +1,6 @@
-//! `make faults`: three real nodes in network namespaces, with disks of their own, are broken again and again while clients
-//! use them; each round's history is judged. Resumed by its seed.
+//! Implements `make faults`. Faults are injected repeatedly into three real nodes, which have their
+//! own network namespaces and disks, while clients use them. The history of each round is checked.
+//! A run is resumed by its seed.
 
 use std::{
     fs,
@@ -22,11 +23,11 @@ use posthouse_tests::{
     scorecard::{Scorecard, replace_between},
 };
 
-/// Faults of a round; its history is judged as a whole.
+/// The number of faults per round. A round's history is checked as a whole.
 const FAULTS_A_ROUND: usize = 22;
-/// The node whose clock can be moved: a library in between costs time, and may have faults of its own.
+/// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
+/// its own.
 const FAKED: usize = 3;
-/// Size of a node's disk in megabytes.
 const DISK: u64 = 800;
 
 fn number(name: &str, usual: u64) -> Result<u64> {
@@ -58,7 +59,7 @@ fn command() -> Result<()> {
     }
 }
 
-/// Marks in docs/reliability.md that the report stands between.
+/// The markers in docs/reliability.md between which the report is inserted.
 const MARKS: (&str, &str) = ("<!-- faults: begin -->", "<!-- faults: end -->");
 
 fn report(folder: &Path, file: &Path) -> Result<()> {
@@ -74,7 +75,7 @@ fn report(folder: &Path, file: &Path) -> Result<()> {
     Ok(fs::write(file, text)?)
 }
 
-/// What a cluster of the run stands on.
+/// The disks and clock files of one cluster.
 struct Ground {
     folder: tempfile::TempDir,
     disks: Vec<Disk>,
@@ -119,7 +120,7 @@ fn run(folder: &Path) -> Result<()> {
         println!("Seed {seed} is resumed after {} faults", card.total());
     }
     while card.total() < wanted {
-        // a fresh cluster now and then, and after something that left it unusable
+        // A new cluster is started periodically, and after a round that left the old one unusable.
         let mut ground = Ground::new(folder)?;
         let mut cluster = TestCluster::with(ground.options())?;
         for _ in 0..ROUNDS_A_CLUSTER {
@@ -147,7 +148,7 @@ fn run(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Unmounts and removes what a run left behind that was killed.
+/// Unmounts and removes the directories that a killed run left behind.
 fn sweep(folder: &Path) -> Result<()> {
     for entry in fs::read_dir(folder)?.flatten() {
         if !entry.file_name().to_string_lossy().starts_with(RUN) {
@@ -161,13 +162,12 @@ fn sweep(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Begin of the names of folders of a run.
 const RUN: &str = "run-";
 
-/// Rounds until the next fresh cluster.
+/// The number of rounds after which the cluster is replaced.
 const ROUNDS_A_CLUSTER: usize = 10;
 
-/// Keeps the logs of a cluster with violations.
+/// Saves the node logs if the run has violations or failed rounds.
 fn keep_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<()> {
     if card.violations.is_empty() && card.failures.is_empty() {
         return Ok(());
@@ -179,7 +179,7 @@ fn keep_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<(
     Ok(())
 }
 
-/// The kinds that are wanted: `FAULTS_ONLY=kill,pause`.
+/// Returns the kinds of faults to inject, which can be restricted as in `FAULTS_ONLY=kill,pause`.
 fn kinds() -> Result<Vec<Fault>> {
     let Ok(text) = std::env::var("FAULTS_ONLY") else { return Ok(Fault::ALL.to_vec()) };
     text.split(',')
@@ -190,7 +190,7 @@ fn kinds() -> Result<Vec<Fault>> {
         .collect()
 }
 
-/// Some faults under load, then everything is mended and judged.
+/// Runs one round: injects faults under load, heals the cluster and checks the history.
 fn round(
     cluster: &mut TestCluster,
     ground: &mut Ground,
@@ -205,14 +205,15 @@ fn round(
     let load = Load::start(cluster, options.clone())?;
     let begin = Instant::now();
     let mut faults: Vec<Fault> = Vec::new();
-    // each kind in turn, from another one in each round, so that all get their share
+    // Each round continues the rotation through the kinds, so that all kinds are injected equally
+    // often.
     let first = (round as usize * FAULTS_A_ROUND) % kinds.len();
     let mut chosen: Vec<Fault> =
         (0..FAULTS_A_ROUND).map(|at| kinds[(first + at) % kinds.len()]).collect();
     dice.shuffle(&mut chosen);
     let mut nemesis =
         Nemesis { cluster, load: &load, disks: &mut ground.disks, clocks: &ground.clocks, dice };
-    // While links are bad something else breaks too.
+    // Each link fault overlaps with a fault of another kind.
     let (mut links, others): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|fault| fault.is_about_links());
     for fault in others {

@@ -1,7 +1,8 @@
-//! How long the first reading of a large directory takes, and how much memory: `source-scale [USERS [FOLDER]]`. The directory is a fake
-//! in a process of its own; what was made of it stays in FOLDER.
+//! Measures the time and memory that the initial sync of a large directory takes:
+//! `source-scale [USERS [FOLDER]]`. The directory is a fake LDAP server in a separate process. The
+//! synced data remains in FOLDER.
 #![allow(clippy::unwrap_used)]
-// futures within futures, down to the consensus library
+// The futures nest deeply, down to the consensus library.
 #![recursion_limit = "256"]
 
 use std::{
@@ -24,7 +25,7 @@ use posthouse_directory::{
 use posthouse_sources::{Syncer, SyncerOptions};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, PASSWORD, READER};
 
-/// Members of the largest groups.
+/// The number of members of the largest groups.
 const LARGE: usize = 20_000;
 
 fn main() -> Result<()> {
@@ -56,7 +57,8 @@ async fn serve(users: u128) -> Result<()> {
     std::future::pending().await
 }
 
-/// Resident memory in MiB that is not of files, which the system takes back when it needs it; the database is read through them.
+/// Returns the anonymous resident memory in MiB. File-backed pages, through which the database is
+/// read, are excluded because the kernel can reclaim them.
 fn memory() -> Result<u64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find(|line| line.starts_with("RssAnon:")).context("no RssAnon")?;
@@ -64,7 +66,7 @@ fn memory() -> Result<u64> {
     Ok(kib / 1024)
 }
 
-/// The most of [`memory`] since this began, looked at all the time.
+/// Samples [`anonymous_memory_mib`] in the background and tracks its maximum.
 fn watched() -> Arc<AtomicU64> {
     let most = Arc::new(AtomicU64::new(0));
     let watched = Arc::downgrade(&most);
@@ -150,7 +152,7 @@ async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// What the accounts take by themselves: the same directory after a restart.
+/// Measures the memory that the accounts alone need, by opening the same directory after a restart.
 async fn open_again(folder: &Path) -> Result<()> {
     let (before, most) = (memory()?, watched());
     let options = NodeOptions::alone(NodeId(1), folder.join("log"));

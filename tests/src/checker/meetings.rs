@@ -1,22 +1,24 @@
-//! Judges events with a guest: what was acknowledged is there, and an event is there exactly if one invitation is.
+//! Checks events with an attendee. An acknowledged event must exist, and an event must exist if and
+//! only if exactly one invitation does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Kind, Verdict};
 use crate::ledger::{Op, Outcome, Record};
 
-/// What is there in the end, when no message waits any more; each by the id of its operation.
+/// The final state after the queue has drained. Each item is the id of the operation that created
+/// it.
 #[derive(Clone, Debug, Default)]
 pub struct Meetings {
-    /// In the organiser's calendar.
+    /// The events in the organiser's calendar.
     pub events: Vec<String>,
-    /// In the guest's INBOX.
+    /// The invitations in the attendee's INBOX.
     pub invitations: Vec<String>,
-    /// In the guest's calendar.
+    /// The events in the attendee's calendar.
     pub copies: Vec<String>,
 }
 
-/// Adds to a verdict.
+/// Checks the invitations of a history and adds the results to `report`.
 pub fn judge(history: &[Record], last: &Meetings, verdict: &mut Verdict) {
     let mut counts: BTreeMap<&str, [usize; 3]> = BTreeMap::new();
     for (place, ids) in [&last.events, &last.invitations, &last.copies].into_iter().enumerate() {

@@ -1,45 +1,50 @@
-//! Registers: flags of one message, one setting. Every write has a value of its own within its register.
+//! Checks registers, which are the flags of one message or the value of one setting. Every write to
+//! a register has a unique value.
 //!
-//! [`linearizable`] tells whether there is an order in which each operation takes effect at one instant of its time and
-//! each read finds the last write. As no value is written twice, zones of values are enough (Gibbons and Korach 1997).
+//! [`is_linearizable`] decides whether an order exists in which each operation takes effect at one
+//! instant of its interval and each read returns the last write. Because no value is written twice,
+//! comparing the zones of the values is sufficient (Gibbons and Korach 1997).
 
 use std::collections::{BTreeMap, HashMap};
 
 use super::{Kind, Verdict};
 use crate::ledger::{Op, Outcome, Record};
 
-/// Registers with this prefix may be read late on any node, but on no node backwards while it runs, and not before what
-/// that node itself acknowledged: settings, which every node reads from its own copy. One that was started anew and is cut
-/// off cannot know how much of its log the others have agreed on.
+/// The name prefix of registers that every node reads from its own replica, such as settings. A
+/// read may be stale on any node, but while a node runs, it must not return an older value than one
+/// that it has already returned or acknowledged. A restarted node that is partitioned cannot know
+/// how much of its log is committed.
 pub const LOCAL_READS: &str = "setting:";
 
-/// Value of a register that was never written.
+/// The value of a register that was never written.
 pub const EMPTY: u64 = 0;
 
-/// A write or a read of one register. The end of a write with an unknown outcome is [`u64::MAX`].
+/// A write or a read of one register. The end time of a write with an unknown outcome is
+/// [`u64::MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// When it began.
+    /// The start time.
     pub begin: u64,
-    /// When it ended.
+    /// The end time.
     pub end: u64,
-    /// What was written, or read.
+    /// The value that was written or read.
     pub value: u64,
-    /// Whether it is a write.
+    /// Whether the operation is a write.
     pub write: bool,
-    /// Whether its outcome is known.
+    /// Whether the outcome is known.
     pub known: bool,
-    /// On which node.
+    /// The node that served the operation.
     pub node: usize,
 }
 
-/// Steps of one register, as far as they say anything.
+/// Returns the operations on one register, without failed reads and permanently rejected writes.
 pub fn steps(history: &[Record], name: &str) -> Vec<Step> {
     let step = |record: &Record| {
         let (write, value, known) = match (&record.op, &record.outcome) {
             (Op::Write { register, value }, outcome) if register == name => match outcome {
                 Outcome::Done => (true, *value, true),
-                // a temporary error may come after the command was sent on: it may take effect
+                // A temporary error can occur after the command was forwarded, so the write may
+                // still take effect.
                 Outcome::Temporary(_) | Outcome::Unknown(_) => (true, *value, false),
                 _ => return None,
             },
@@ -90,12 +95,13 @@ fn show(steps: &[Step]) -> String {
     steps.iter().map(one).collect()
 }
 
-/// Whether there is an order of all steps that explains every read.
+/// Returns whether some order of the operations explains every read.
 pub fn linearizable(steps: &[Step]) -> bool {
     unexplained(steps).is_none()
 }
 
-/// Two values of which no order explains both, or one that was read before it was written; none if there is an order.
+/// Returns two values that no order explains together, or twice a value that was read before it was
+/// written. Returns `None` if the operations are linearizable.
 fn unexplained(steps: &[Step]) -> Option<(u64, u64)> {
     let mut zones: BTreeMap<u64, Zone> = BTreeMap::new();
     zones.insert(EMPTY, Zone { written: Some(0), first_end: 0, last_begin: 0 });
@@ -107,19 +113,20 @@ fn unexplained(steps: &[Step]) -> Option<(u64, u64)> {
         zone.first_end = zone.first_end.min(step.end);
         zone.last_begin = zone.last_begin.max(step.begin);
     }
-    // A value of an unknown outcome that nobody read need never have been there.
+    // A write with an unknown outcome whose value was never read need not have taken effect.
     zones.retain(|_, zone| zone.first_end != u64::MAX);
     let early = |zone: &Zone| zone.written.is_none_or(|begin| begin > zone.first_end);
     if let Some((value, _)) = zones.iter().find(|(_, zone)| early(zone)) {
         return Some((*value, *value));
     }
-    // From the first end to the last begin the value was certainly there, and no other.
+    // In a forward zone, the register certainly held this value from the first end to the last
+    // start, so these zones must not overlap.
     let mut sure: Vec<_> = zones.iter().filter(|(_, z)| z.first_end < z.last_begin).collect();
     sure.sort_by_key(|(_, zone)| zone.first_end);
     if let Some(pair) = sure.windows(2).find(|pair| pair[0].1.last_begin > pair[1].1.first_end) {
         return Some((*pair[0].0, *pair[1].0));
     }
-    // All others need an instant outside of these.
+    // Every other zone needs an instant outside the forward zones.
     zones.iter().filter(|(_, zone)| zone.first_end >= zone.last_begin).find_map(|(value, zone)| {
         let covers =
             |sure: &Zone| sure.first_end < zone.last_begin && zone.first_end < sure.last_begin;
@@ -128,7 +135,7 @@ fn unexplained(steps: &[Step]) -> Option<(u64, u64)> {
     })
 }
 
-/// The steps that have one value.
+/// The time bounds of all operations with one value.
 struct Zone {
     written: Option<u64>,
     first_end: u64,
@@ -139,7 +146,8 @@ impl Zone {
     const NONE: Self = Self { written: None, first_end: u64::MAX, last_begin: 0 };
 }
 
-/// What a node showed later than something newer, by its own reads and acknowledged writes.
+/// Describes a read that returned an older value than its node had already read or acknowledged, if
+/// there is one.
 fn backwards(steps: &[Step], starts: &[(usize, u64)]) -> Option<String> {
     let writes: Vec<_> = steps.iter().filter(|step| step.write).collect();
     let of: HashMap<u64, &Step> = writes.iter().map(|step| (step.value, *step)).collect();
@@ -154,7 +162,7 @@ fn backwards(steps: &[Step], starts: &[(usize, u64)]) -> Option<String> {
         if seen.begin > read.end {
             return Some(format!("node {} read {} before it was written", read.node, read.value));
         }
-        // certainly replaced before what the node knew already
+        // The value had certainly been overwritten by a write that the node already knew.
         let newer = earlier(steps, starts, read)
             .filter_map(|step| of.get(&step.value))
             .find(|known| seen.known && known.begin > seen.end && known.value != seen.value);
@@ -166,7 +174,7 @@ fn backwards(steps: &[Step], starts: &[(usize, u64)]) -> Option<String> {
     None
 }
 
-/// What the node of `read` had read or acknowledged before it, since it was started.
+/// Returns the operations that the node of `read` completed between its last start and `read`.
 fn earlier<'a>(
     steps: &'a [Step],
     starts: &[(usize, u64)],
@@ -179,7 +187,7 @@ fn earlier<'a>(
     })
 }
 
-/// Which node was started anew, and when.
+/// Returns the node and time of every restart.
 fn starts(history: &[Record]) -> Vec<(usize, u64)> {
     let start = |record: &&Record| record.op == Op::Start;
     history.iter().filter(start).map(|record| (record.node, record.begin)).collect()

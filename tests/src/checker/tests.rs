@@ -33,7 +33,7 @@ fn unknown() -> Outcome {
     Outcome::Unknown("broke".into())
 }
 
-/// Kinds of what is wrong with a history, without repetition.
+/// Returns the distinct kinds of violations in a history.
 fn wrong(history: &[Record], last: View) -> Vec<Kind> {
     let mut history = history.to_vec();
     history.sort_by_key(|record| record.begin);
@@ -258,7 +258,8 @@ fn done(node: usize, begin: u64, end: u64, value: u64) -> Record {
     write(node, begin, end, value, Outcome::Done)
 }
 
-/// Whether a register may have had this history; with reads of one copy, whether its nodes may have.
+/// Returns whether the history is valid for a linearizable register, and whether it is valid for a
+/// register with local reads.
 fn registers(history: &[Record]) -> (bool, bool) {
     let mut history = history.to_vec();
     history.sort_by_key(|record| record.begin);
@@ -349,7 +350,8 @@ fn registers_are_judged_by_what_some_order_explains() {
     }
 }
 
-/// A register that several clients write and read at random, one step after the other, seen with wider times.
+/// Generates a valid history of random sequential writes and reads by several clients, recorded
+/// with widened time intervals.
 fn random_history(seed: u64, operations: u64) -> Vec<Record> {
     let mut state = seed;
     let mut random = move |below: u64| {
@@ -392,7 +394,8 @@ fn random_histories_of_a_true_register_are_accepted_and_one_wrong_read_is_found(
         let mut wrong = history.clone();
         let at =
             wrong.iter().rposition(|record| matches!(record.outcome, Outcome::Value(_))).unwrap();
-        // an acknowledged value that was replaced long before
+        // The last read is changed to return an acknowledged value that was overwritten long
+        // before.
         let before = wrong[at].begin.saturating_sub(4_000);
         let old =
             wrong.iter().rfind(|record| record.end < before && record.outcome == Outcome::Done);
@@ -404,7 +407,7 @@ fn random_histories_of_a_true_register_are_accepted_and_one_wrong_read_is_found(
     assert!(found > 150, "{found}");
 }
 
-/// The same question, answered by trying all orders.
+/// Decides linearizability by trying all orders.
 fn some_order(steps: &[Step], left: u32, value: u64) -> bool {
     let is_left = |at: &usize| left & (1 << at) != 0;
     let ends = (0..steps.len()).filter(is_left).filter(|at| steps[*at].known);
@@ -422,7 +425,8 @@ fn zones_of_values_say_the_same_as_trying_all_orders() {
     let mut answers = [0, 0];
     for seed in 0..3_000 {
         let mut history = random_history(seed, 9);
-        // values of other operations, so that about half of the histories are wrong
+        // Some reads get the values of other operations, so that about half of the histories are
+        // invalid.
         for (at, record) in history.iter_mut().enumerate() {
             if let Outcome::Value(value) = &mut record.outcome
                 && (seed + at as u64).is_multiple_of(3)

@@ -1,4 +1,4 @@
-//! Messages to users of a cluster, and what its nodes show of them.
+//! Helpers that deliver mail to the users of a test cluster and check their mailboxes.
 
 use anyhow::{Context, Result, ensure};
 
@@ -6,22 +6,23 @@ use super::{PATIENCE, TestCluster, wait};
 use crate::load::{Endpoint, message};
 
 impl TestCluster {
-    /// Sends one message by a node; the reply to its end.
+    /// Sends one message through a node and returns the final SMTP reply.
     pub fn deliver(&self, node: usize, user: &str, id: &str) -> Result<String> {
         let mut smtp = Endpoint::of(self, node)?.smtp(PATIENCE)?;
         smtp.deliver(&format!("{user}@example.test"), &message(id))
     }
 
-    /// Moves a mailbox to a store, unless it is there, and waits until no move is open.
+    /// Moves a mailbox to a store, unless it is already there, and waits until no move is in
+    /// progress.
     pub fn move_mailbox(&self, user: &str, store: u64) -> Result<()> {
         let (node, to) = (self.node(1), store.to_string());
         let is_there = || anyhow::Ok(node.json(["user", "show", user])?["store"] == store);
         if is_there()? {
             return Ok(());
         }
-        // refused for a moment while a leader changes
+        // The command is rejected briefly during a leader change.
         wait(PATIENCE, || node.json(["store", "move", user, to.as_str(), "--yes"]))?;
-        // a leader that loses its lease for a moment, on a busy machine, lets a move wait
+        // On a busy machine, a leader can briefly lose its lease, which delays the move.
         wait(PATIENCE * 3, || {
             let moves = node.json(["store", "moves"])?;
             let open = |one: &serde_json::Value| one["ended"].is_null();
@@ -31,7 +32,7 @@ impl TestCluster {
         })
     }
 
-    /// Waits until a node shows these messages in the INBOX of a user, each once, and no others.
+    /// Waits until a node shows exactly these messages in a user's INBOX, each once.
     pub fn wait_for_inbox(&self, node: usize, user: &str, ids: &[&str]) -> Result<()> {
         let mut wanted = ids.to_vec();
         wanted.sort_unstable();

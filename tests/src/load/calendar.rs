@@ -1,4 +1,4 @@
-//! What the clients do by CalDAV.
+//! The CalDAV operations of the load clients.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ use crate::{
     node::PASSWORD,
 };
 
-/// Who invites,
+/// The user who sends the invitations.
 pub const ORGANIZER: &str = "chen";
-/// and whom: somebody whose INBOX gets nothing else.
+/// The invited user, whose INBOX receives no other mail.
 pub const GUEST: &str = "admin";
 
-/// Somebody's usual calendar on a node, with a connection for each request.
+/// A client for a user's default calendar on one node. It opens a new connection for each request.
 pub(super) struct Planner {
     endpoint: Endpoint,
     patience: Duration,
@@ -46,7 +46,8 @@ impl Planner {
         Ok((status, text))
     }
 
-    /// Stores an event with [`GUEST`]. It lies far ahead, whatever is done to clocks: nobody is invited to what is over.
+    /// Stores an event with [`ATTENDEE`]. The date is in the future under any clock fault, because
+    /// no invitations are sent for past events.
     pub(super) fn invite(&self, id: &str) -> Outcome {
         let lines = format!(
             "SUMMARY:{id}\r\nDTSTART:20990105T090000Z\r\nDURATION:PT1H\r\nORGANIZER:mailto:{ORGANIZER}@example.test\r\n\
@@ -60,7 +61,7 @@ impl Planner {
         }
     }
 
-    /// Subjects of the events that begin so.
+    /// Returns the summaries of the events that start with `prefix`.
     fn subjects(&self, begin: &str) -> Result<Vec<String>> {
         let query = format!(
             "<calendar-query xmlns='urn:ietf:params:xml:ns:caldav'><prop xmlns='DAV:'><calendar-data xmlns='urn:ietf:params:xml:ns:caldav'/></prop>\
@@ -73,7 +74,7 @@ impl Planner {
     }
 }
 
-/// What the ids of the events of a load begin with; a number follows.
+/// Returns the prefix of a load's event ids, which is followed by a number.
 pub(super) fn begin(options: &LoadOptions) -> String {
     format!("{}-meeting-", options.tag)
 }
@@ -84,7 +85,7 @@ fn id_in(text: &str, begin: &str) -> Option<String> {
     Some(format!("{begin}{number}"))
 }
 
-/// The events of a load and their invitations when no message waits in a spool any more, as a node shows them.
+/// Waits until the queue is empty, and reads a load's events and invitations through one node.
 pub fn last_meetings(
     cluster: &TestCluster,
     number: usize,

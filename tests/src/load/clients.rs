@@ -1,4 +1,4 @@
-//! The clients, each on a thread of its own.
+//! The loops of the load clients. Each client runs on its own thread.
 
 use std::{collections::VecDeque, sync::PoisonError};
 
@@ -10,19 +10,19 @@ use super::{
 };
 use crate::ledger::{Op, Outcome};
 
-/// Which client this is, in all and among those of its kind.
+/// A client's global id and its index among the clients of its kind.
 #[derive(Clone, Copy)]
 pub(super) struct Place {
     pub client: u32,
     pub number: usize,
 }
 
-/// Writes of a register before another message is taken.
+/// The number of writes after which a new message becomes the register.
 const WRITES: u64 = 200;
-/// Messages of its own that an appender keeps before it expunges the oldest.
+/// The number of its own messages that an appender keeps before it expunges the oldest.
 const KEPT: usize = 12;
 
-/// A connection to some node that is kept while it works.
+/// A connection to one of the nodes, which is reused until it fails.
 struct Kept<T> {
     node: usize,
     open: Option<T>,
@@ -33,7 +33,8 @@ impl<T> Kept<T> {
         Self { node: place.number % shared.count() + 1, open: None }
     }
 
-    /// The connection, opened if need be; none if that failed, and the next node is tried next time.
+    /// Returns the connection, opening it if necessary. If that fails, returns `None`, and the next
+    /// call tries the next node.
     fn get(
         &mut self,
         shared: &Shared,
@@ -75,7 +76,7 @@ pub(super) fn send(shared: &Shared, place: Place) {
             let mailbox = &mailboxes[number % mailboxes.len()];
             let id = id(shared);
             let (_, again) = send_one(&shared.ledger, place.client, node, smtp, mailbox, &id);
-            // now and then another node
+            // The client switches nodes occasionally.
             if !again || number.is_multiple_of(17) {
                 kept.drop(shared);
             }
@@ -150,7 +151,8 @@ pub(super) fn read(shared: &Shared, place: Place) {
     }
 }
 
-/// The register that all flaggers use at the moment; a new one if it is used up.
+/// Returns the register that all flag clients currently use, and creates a new one when it is
+/// exhausted.
 fn register(
     shared: &Shared,
     place: Place,
@@ -232,7 +234,7 @@ pub(super) fn set(shared: &Shared, place: Place) {
             let act = || match &op {
                 Op::Write { value, .. } => match web.set(SETTING, SETTING_EMPTY + value) {
                     Ok((200, _)) => Outcome::Done,
-                    // only what was said to be not done is known not to be
+                    // Only a 4xx response guarantees that the write did not take effect.
                     Ok((status @ 400..500, text)) => Outcome::Permanent(format!("{status} {text}")),
                     Ok((status, text)) => Outcome::Temporary(format!("{status} {text}")),
                     Err(error) => Outcome::Unknown(format!("{error:#}")),
@@ -266,7 +268,7 @@ pub(super) fn plan(shared: &Shared, place: Place) {
                 kept.drop(shared);
             }
         }
-        // each event is work for the spool, too
+        // Each event also puts a message into the spool, so these clients run more slowly.
         std::thread::sleep(shared.options.rest * 8);
     }
 }

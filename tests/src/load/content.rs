@@ -1,9 +1,10 @@
-//! Messages whose content follows from their Message-ID, so that what comes back can be compared.
+//! Generates messages whose content is derived from their Message-ID, so that stored messages can
+//! be verified.
 
-/// Mark in a Message-ID of messages that are larger than what travels inside of the log.
+/// Marks the Message-ID of a message that is too large to be stored inline in the Raft log.
 pub(super) const LARGE: &str = "-large";
 
-/// A whole message, as a gateway passes it on that got it from a stranger.
+/// Builds a complete message as a gateway would relay it from an external sender.
 pub fn message(id: &str) -> String {
     format!(
         "Received: from mx.remote.example (mx.remote.example [198.51.100.7])\r\n\tby gate.example.test with ESMTP; \
@@ -13,7 +14,7 @@ pub fn message(id: &str) -> String {
     )
 }
 
-/// What stands after the empty line. Never a dot at the begin of a line.
+/// Builds the message body. No line starts with a dot.
 pub fn body(id: &str) -> String {
     let mut state = id.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |state, byte| {
         (state ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

@@ -1,4 +1,4 @@
-//! What the clients do by IMAP.
+//! The IMAP operations of the load clients.
 
 use anyhow::{Context, Result, ensure};
 
@@ -7,7 +7,7 @@ use crate::{
     wire::Imap,
 };
 
-/// Number behind a name in answers: `[UIDNEXT 7]`.
+/// Parses the number that follows `name` in the responses, as in `[UIDNEXT 7]`.
 fn number<T: std::str::FromStr>(lines: &[String], name: &str) -> Option<T> {
     lines.iter().find_map(|line| {
         let (_, rest) = line.split_once(&format!("{name} "))?;
@@ -16,7 +16,7 @@ fn number<T: std::str::FromStr>(lines: &[String], name: &str) -> Option<T> {
     })
 }
 
-/// INBOX as it is now, with the messages from a UID on.
+/// Returns the current state of INBOX, with the messages from UID `from` upwards.
 pub fn view(imap: &mut Imap, from: u32) -> Result<View> {
     let state = imap.ok("EXAMINE INBOX")?;
     let mut view = View {
@@ -40,13 +40,13 @@ pub fn view(imap: &mut Imap, from: u32) -> Result<View> {
     Ok(view)
 }
 
-/// What stands after the empty line of a message.
+/// Fetches the body of a message.
 pub(super) fn text(imap: &mut Imap, uid: u32) -> Result<String> {
     let lines = imap.command(&format!("UID FETCH {uid} (BODY.PEEK[TEXT])"))?;
     let line = lines.iter().find(|line| line.contains(" FETCH ("));
     let Some(line) = line.filter(|_| lines.last().is_some_and(|last| last.starts_with("t OK")))
     else {
-        // counted as damaged by whoever asks
+        // The caller counts the message as damaged.
         return Ok(lines.concat());
     };
     let (head, rest) = line.split_once('}').context("no literal")?;
@@ -54,7 +54,7 @@ pub(super) fn text(imap: &mut Imap, uid: u32) -> Result<String> {
     Ok(rest.get(..length).context("a short literal")?.to_owned())
 }
 
-/// Appends to INBOX. An error: the outcome is not known.
+/// Appends a message to INBOX. An error means that the outcome is unknown.
 pub fn append(imap: &mut Imap, message: &str) -> Result<Outcome> {
     imap.0.send(format!("t APPEND INBOX {{{}}}\r\n", message.len()).as_bytes())?;
     loop {
@@ -81,7 +81,7 @@ pub fn append(imap: &mut Imap, message: &str) -> Result<Outcome> {
     }
 }
 
-/// Removes one message of INBOX for good, which is selected.
+/// Expunges one message from INBOX, which must be selected.
 pub(super) fn expunge(imap: &mut Imap, uid: u32) -> Result<Outcome> {
     for command in
         [format!("UID STORE {uid} +FLAGS.SILENT (\\Deleted)"), format!("UID EXPUNGE {uid}")]
@@ -95,10 +95,10 @@ pub(super) fn expunge(imap: &mut Imap, uid: u32) -> Result<Outcome> {
     Ok(Outcome::Done)
 }
 
-/// Bits of a register, as keywords.
+/// The width of a register in bits. Each bit is stored as a keyword.
 const BITS: u32 = 8;
 
-/// Sets the register of a message of INBOX, which is selected.
+/// Writes the register of a message in INBOX, which must be selected.
 pub(super) fn write(imap: &mut Imap, uid: u32, value: u64) -> Result<Outcome> {
     ensure!(value < 1 << BITS, "a register has {BITS} bits");
     let set = (0..BITS).filter(|bit| value & (1 << bit) != 0);
@@ -108,7 +108,8 @@ pub(super) fn write(imap: &mut Imap, uid: u32, value: u64) -> Result<Outcome> {
     if !last.starts_with("t OK") {
         return Ok(super::refused(last.starts_with("t NO"), last.clone()));
     }
-    // A message that the session has not been told of yet is passed over, and OK is said.
+    // The server skips a message that it has not yet announced to the session, and still responds
+    // with OK.
     if fetched(&answer, uid).is_none() {
         imap.ok("NOOP")?;
         return Ok(super::refused(true, "the session does not know the message yet".to_owned()));
@@ -116,7 +117,7 @@ pub(super) fn write(imap: &mut Imap, uid: u32, value: u64) -> Result<Outcome> {
     Ok(Outcome::Done)
 }
 
-/// The last that was said about the flags of a message.
+/// Returns the last FETCH response for a message.
 fn fetched(answer: &[String], uid: u32) -> Option<&String> {
     let marks = [format!("UID {uid} "), format!("UID {uid})")];
     answer.iter().rev().find(|line| {
@@ -124,7 +125,7 @@ fn fetched(answer: &[String], uid: u32) -> Option<&String> {
     })
 }
 
-/// Reads the register of a message of INBOX, which is selected.
+/// Reads the register of a message in INBOX, which must be selected.
 pub(super) fn read(imap: &mut Imap, uid: u32) -> Result<Outcome> {
     let answer = imap.command(&format!("UID FETCH {uid} (FLAGS)"))?;
     let last = answer.last().context("no answer")?;

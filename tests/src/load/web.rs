@@ -1,4 +1,4 @@
-//! What the clients do by the admin API.
+//! The admin API operations of the load clients.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{node::PASSWORD, wire::Lines};
 
-/// An administrator who is signed on, with a connection for each request.
+/// An authenticated API session. It opens a new connection for each request.
 pub struct Web {
     address: SocketAddr,
     tls: Arc<ClientConfig>,
@@ -17,7 +17,7 @@ pub struct Web {
 }
 
 impl Web {
-    /// Signs on as the administrator.
+    /// Logs in as the administrator.
     pub fn sign_on(
         address: SocketAddr,
         tls: Arc<ClientConfig>,
@@ -26,7 +26,7 @@ impl Web {
         Self::sign_on_as(address, tls, patience, "admin", PASSWORD)
     }
 
-    /// Signs on as somebody.
+    /// Logs in as the given user.
     pub fn sign_on_as(
         address: SocketAddr,
         tls: Arc<ClientConfig>,
@@ -44,7 +44,7 @@ impl Web {
         Ok(web)
     }
 
-    /// Status, head and body of an answer.
+    /// Sends a request and returns the status, headers and body of the response.
     pub fn request(
         &self,
         method: &str,
@@ -59,14 +59,14 @@ impl Web {
         exchange(self.address, &self.tls, self.patience, &head, &body)
     }
 
-    /// Sets a setting; status and text of the answer.
+    /// Changes a setting and returns the status and body of the response.
     pub fn set(&self, name: &str, value: u64) -> Result<(u16, String)> {
         let path = format!("/api/v1/settings/{name}");
         let (status, _, text) = self.request("PUT", &path, Some(&json!({"value": value})))?;
         Ok((status, text))
     }
 
-    /// Value of a setting.
+    /// Returns the value of a setting.
     pub fn setting(&self, name: &str) -> Result<u64> {
         let (status, _, text) = self.request("GET", "/api/v1/settings", None)?;
         ensure!(status == 200, "{status} {text}");
@@ -78,7 +78,8 @@ impl Web {
     }
 }
 
-/// One request on a connection of its own; status, head and body of the answer. `head` lacks what follows from that.
+/// Sends one request on a new connection, and returns the status, headers and body of the response.
+/// The Host, Connection and Content-Length headers are appended to `head`.
 pub(super) fn exchange(
     address: SocketAddr,
     tls: &Arc<ClientConfig>,

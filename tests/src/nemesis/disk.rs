@@ -1,5 +1,5 @@
-//! A file system for each node: a file with ext4 in it, mounted by loop. It can be full and read-only, and nobody else
-//! notices.
+//! A loop-mounted ext4 file system for one node. It can be filled or made read-only without
+//! affecting other processes.
 
 use std::{
     fs::{self, OpenOptions},
@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// A mounted file. Dropped: unmounted.
+/// A loop-mounted image file. Dropping it unmounts the file system.
 pub struct Disk {
     mount: PathBuf,
     image: PathBuf,
@@ -30,7 +30,7 @@ fn run(program: &str, arguments: &[&str]) -> Result<()> {
 }
 
 impl Disk {
-    /// Makes a file system of so many megabytes in `folder` and mounts it there.
+    /// Creates a file system of the given size in `folder` and mounts it there.
     pub fn new(folder: &Path, megabytes: u64) -> Result<Self> {
         fs::create_dir_all(folder)?;
         let (image, mount) = (folder.join("image"), folder.join(MOUNT));
@@ -43,17 +43,17 @@ impl Disk {
         Ok(Self { mount, image, number: 0, ballast, read_only: false })
     }
 
-    /// Where it is mounted.
+    /// Returns the mount point.
     pub fn path(&self) -> &Path {
         &self.mount
     }
 
-    /// Takes all space that is left.
+    /// Consumes all free space.
     pub fn fill(&self) -> Result<()> {
         let mut file = OpenOptions::new().create(true).append(true).open(&self.ballast)?;
         let mut piece = vec![0x5a; 8 << 20];
         while piece.len() >= 4096 {
-            // fails in the end, as it should
+            // Writes are expected to fail once the disk is nearly full.
             if file.write_all(&piece).is_err() {
                 piece.truncate(piece.len() / 4);
             }
@@ -61,7 +61,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Takes space until only so many megabytes are left.
+    /// Consumes free space until only `megabytes` remain.
     pub fn fill_but(&self, megabytes: u64) -> Result<()> {
         let now = nix::sys::statvfs::statvfs(&self.mount)?;
         let free = now.blocks_available() * now.fragment_size();
@@ -72,7 +72,7 @@ impl Disk {
         Ok(nix::fcntl::fallocate(&file, nix::fcntl::FallocateFlags::empty(), 0, length)?)
     }
 
-    /// Gives it back.
+    /// Releases the space that was consumed.
     pub fn free(&self) -> Result<()> {
         if self.ballast.exists() {
             fs::remove_file(&self.ballast)?;
@@ -80,19 +80,21 @@ impl Disk {
         Ok(())
     }
 
-    /// Makes the block device refuse to be written, as one that is broken does, or take writes again.
+    /// Makes the file system reject writes, as it does on a failed device, or makes it writable
+    /// again.
     pub fn freeze_writes(&mut self, read_only: bool) -> Result<()> {
         if self.read_only == read_only {
             return Ok(());
         }
         let mount = self.mount.to_string_lossy().into_owned();
         if read_only {
-            // what ext4 does to itself after an error; an ordinary remount is refused while files are open
+            // This is what ext4 does after an error. An ordinary read-only remount is rejected
+            // while files are open.
             run("mount", &["-o", "remount,abort", &mount])?;
         } else {
             run("umount", &[&mount])?;
-            // Into another file: while some other process still has the mount in a namespace of its own, the old
-            // file system stays in the kernel as it broke.
+            // The image is copied to a new file, because the aborted file system stays in the
+            // kernel as long as another process has it mounted in its own namespace.
             self.number += 1;
             let old = std::mem::replace(
                 &mut self.image,
@@ -101,7 +103,7 @@ impl Disk {
             let image = self.image.to_string_lossy().into_owned();
             run("cp", &["--sparse=always", &old.to_string_lossy(), &image])?;
             fs::remove_file(old)?;
-            // replays the journal; 1 says "mended"
+            // e2fsck replays the journal. Exit code 1 means that errors were corrected.
             let status =
                 Command::new("e2fsck").args(["-p", &image]).stdout(Stdio::null()).status()?;
             ensure!(matches!(status.code(), Some(0 | 1)), "e2fsck ended with {status}");
@@ -112,10 +114,10 @@ impl Disk {
     }
 }
 
-/// Name of the mount within the folder of a disk.
+/// The name of the mount point within a disk's directory.
 const MOUNT: &str = "disk";
 
-/// Unmounts the disk of a folder, if it is mounted.
+/// Unmounts the disk in `folder`, if it is mounted.
 pub fn unmount(folder: &Path) {
     let _ = run("umount", &["-l", &folder.join(MOUNT).to_string_lossy()]);
 }

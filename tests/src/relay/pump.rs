@@ -1,4 +1,4 @@
-//! Bytes of one connection on their way.
+//! Copies the bytes of one proxied connection and applies the link conditions.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ use tokio::{
 
 use super::{Link, State};
 
-/// Largest piece that is passed on as one.
+/// The maximum number of bytes that are forwarded as a unit.
 const PIECE: usize = 16 << 10;
-/// Pieces on the way at most, as a window of TCP would have it.
+/// Limits the data in flight, as a TCP window would.
 const WINDOW: usize = 256;
 
-/// Passes bytes on in both directions until both have ended, one broke, or the link was reset.
+/// Copies bytes in both directions until both are closed, one fails, or the link is reset.
 pub(super) async fn both(
     mut near: TcpStream,
     mut far: TcpStream,
@@ -38,7 +38,7 @@ pub(super) async fn both(
         }
     };
     if !ended {
-        // Closed with an error, not with an end: what is on the way is lost.
+        // A zero linger time closes the sockets with a reset, so that data in flight is lost.
         let _ = (near.set_zero_linger(), far.set_zero_linger());
     }
 }
@@ -48,7 +48,8 @@ async fn pump(input: ReadHalf<'_>, output: WriteHalf<'_>, link: watch::Receiver<
     tokio::join!(read(input, send, link.clone()), write(output, receive, link));
 }
 
-/// Reads pieces and says when each is due at the other end. An empty piece is the end.
+/// Reads chunks and computes when each is due at the other end. An empty chunk marks the end of the
+/// stream.
 async fn read(
     mut input: ReadHalf<'_>,
     send: mpsc::Sender<(Instant, Vec<u8>)>,
@@ -96,7 +97,7 @@ impl Link {
         time
     }
 
-    /// How long the line is busy with a piece.
+    /// Returns how long a chunk occupies the link at its bandwidth.
     fn occupies(&self, length: usize) -> Duration {
         if self.rate == 0 {
             return Duration::ZERO;
@@ -105,7 +106,8 @@ impl Link {
     }
 }
 
-/// Between 0 and 1. Faults on a link are not repeatable bit by bit anyway: the kernel schedules.
+/// Returns a number between 0 and 1. It is not seeded, because kernel scheduling makes link faults
+/// irreproducible anyway.
 fn random() -> f64 {
     use std::hash::{BuildHasher, RandomState};
     RandomState::new().hash_one(0) as f64 / u64::MAX as f64

@@ -6,7 +6,7 @@ use std::{
 
 use super::*;
 
-/// A relay from node 0 to an echo, which is node 1.
+/// Starts a proxy from node 0 to an echo server, which is node 1.
 fn echo(source: Source) -> (Relay, SocketAddr) {
     let target = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = target.local_addr().unwrap();
@@ -33,7 +33,7 @@ fn connect(address: SocketAddr, patience: Duration) -> TcpStream {
     stream
 }
 
-/// Sends a line and waits for it; the time that it took.
+/// Sends a line, waits for its echo and returns the round-trip time.
 fn say(stream: &mut TcpStream) -> std::io::Result<Duration> {
     let begin = Instant::now();
     stream.write_all(b"hello\n")?;

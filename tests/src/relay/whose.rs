@@ -1,4 +1,5 @@
-//! Which node opened a connection on loopback: the kernel knows which process has the socket.
+//! Finds the node that opened a loopback connection by looking up the socket's owning process in
+//! `/proc`.
 
 use std::{
     fs,
@@ -6,12 +7,12 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-/// Process ids of nodes by their number; those of nodes that do not run are left out.
+/// The process ids of the running nodes, by node number.
 #[derive(Clone, Debug, Default)]
 pub struct Pids(Arc<Mutex<Vec<(usize, u32)>>>);
 
 impl Pids {
-    /// Node `node` is process `pid` from now on; 0 is none.
+    /// Sets the process id of a node. Zero means that the node is not running.
     pub fn set(&self, node: usize, pid: u32) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(other, _)| *other != node);
@@ -20,7 +21,7 @@ impl Pids {
         }
     }
 
-    /// The node that has the socket at `address`, connected to `to`.
+    /// Returns the node that owns the socket with the local address `address` and the peer `to`.
     pub(super) fn owner(&self, address: SocketAddr, to: SocketAddr) -> Option<usize> {
         let (address, to) = (hex(address)?, hex(to)?);
         let table = fs::read_to_string("/proc/net/tcp").ok()?;
@@ -39,7 +40,7 @@ fn has(pid: u32, socket: &str) -> bool {
         .any(|entry| fs::read_link(entry.path()).is_ok_and(|link| link.to_str() == Some(socket)))
 }
 
-/// As in `/proc/net/tcp`: the address as a number of this machine, and the port.
+/// Formats an address as in `/proc/net/tcp`: the IP address in host byte order, and the port.
 fn hex(address: SocketAddr) -> Option<String> {
     let IpAddr::V4(ip) = address.ip() else { return None };
     Some(format!("{:08X}:{:04X}", u32::from_le_bytes(ip.octets()), address.port()))

@@ -1,4 +1,4 @@
-//! An exchange over each protocol.
+//! Runs a SASL exchange over each of the protocols.
 
 use anyhow::{Result, bail};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -7,19 +7,20 @@ use posthouse_auth::Service;
 use super::{Channel, Client, Tls, http, ldap};
 use crate::node::TestNode;
 
-/// Legs after which an exchange does not end.
+/// The number of rounds after which an exchange counts as endless.
 const LEGS: usize = 8;
-/// Initial responses up to here fit into a command line of every protocol.
+/// The maximum length of an initial response that fits into a command line in every protocol.
 const SHORT: usize = 300;
 
-/// What a line of a protocol says.
+/// A server reply in a line-based protocol.
 enum Said {
     Challenge(Vec<u8>),
     Done,
     Refused(String),
 }
 
-/// Signs on to a service of a node over TLS, and hangs up. The error of the inner result is what the server said.
+/// Authenticates to a service of a node over TLS and disconnects. The inner error is the server's
+/// rejection.
 pub fn attempt(
     node: &TestNode,
     service: Service,
@@ -30,7 +31,7 @@ pub fn attempt(
     Ok(sign_on(node, service, tls, mechanism, make)?.map(drop))
 }
 
-/// The same; the connection stays open.
+/// Works like [`try_login`], but returns the open connection.
 pub fn sign_on(
     node: &TestNode,
     service: Service,

@@ -1,27 +1,25 @@
-//! Certificates of users.
+//! Issues client certificates for test users.
 
 use anyhow::Result;
 use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, SanType,
 };
 
-/// An authority that certifies users.
+/// A CA that issues client certificates.
 pub struct Authority {
-    /// Its own certificate (PEM).
+    /// The CA certificate (PEM).
     pub pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// A user's certificate with its key, both PEM.
+/// A user's certificate and private key, both in PEM format.
 pub struct Certified {
-    /// The certificate.
     pub chain: String,
-    /// The key.
     pub key: String,
 }
 
 impl Authority {
-    /// A new one.
+    /// Generates a self-signed CA.
     pub fn new() -> Result<Self> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::new(vec![])?;
@@ -30,7 +28,7 @@ impl Authority {
         Ok(Self { pem, issuer: Issuer::new(params, key) })
     }
 
-    /// Certifies who has this address.
+    /// Issues a client certificate for an email address.
     pub fn certify(&self, mail: &str) -> Result<Certified> {
         let key = KeyPair::generate()?;
         let mut own = CertificateParams::new(vec![])?;

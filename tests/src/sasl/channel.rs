@@ -1,4 +1,4 @@
-//! A TLS connection that knows what it can be bound to.
+//! A TLS client connection that exposes its channel binding data.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -17,12 +17,13 @@ use rustls::{
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// How to connect.
+/// The TLS configuration of a test client.
 #[derive(Clone)]
 pub struct Tls(Arc<ClientConfig>);
 
 impl Tls {
-    /// Trusts the authorities in `ca`; shows a certificate and proves its key, both in PEM, if the server asks.
+    /// Trusts the CA in `ca`. If the server requests a client certificate, presents `own`, a
+    /// certificate chain and key in PEM format.
     pub fn new(ca: &Path, own: Option<(&str, &str)>) -> Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(ca)?)?;
@@ -42,17 +43,18 @@ impl Tls {
     }
 }
 
-/// A connection.
+/// An established TLS connection.
 pub struct Channel {
     stream: BufReader<StreamOwned<ClientConnection, TcpStream>>,
-    /// tls-server-end-point (RFC 5929) for a certificate that is signed with SHA-256.
+    /// The tls-server-end-point binding (RFC 5929), assuming that the certificate is signed with
+    /// SHA-256.
     pub end_point: Vec<u8>,
-    /// tls-exporter (RFC 9266).
+    /// The tls-exporter binding (RFC 9266).
     pub exporter: Vec<u8>,
 }
 
 impl Channel {
-    /// Connects; the certificate is for `localhost`.
+    /// Connects and verifies the certificate for `localhost`.
     pub fn open(address: SocketAddr, tls: &Tls) -> Result<Self> {
         let socket = TcpStream::connect_timeout(&address, PATIENCE)?;
         socket.set_read_timeout(Some(PATIENCE))?;
@@ -70,36 +72,34 @@ impl Channel {
         Ok(Self { stream: BufReader::new(stream), end_point, exporter })
     }
 
-    /// Sends bytes.
     pub fn send(&mut self, bytes: &[u8]) -> Result<()> {
         let stream = self.stream.get_mut();
         stream.write_all(bytes)?;
         Ok(stream.flush()?)
     }
 
-    /// Reads a line without its end.
+    /// Reads a line and strips the line ending.
     pub fn line(&mut self) -> Result<String> {
         let mut line = String::new();
         ensure!(self.stream.read_line(&mut line)? > 0, "the connection was closed");
         Ok(line.trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    /// Waits so long for each byte from now on.
     pub fn patience(&mut self, longest: Duration) -> Result<()> {
         Ok(self.stream.get_ref().sock.set_read_timeout(Some(longest))?)
     }
 
-    /// Everything until the server closes the connection.
+    /// Reads until the server closes the connection.
     pub fn rest(&mut self) -> Result<Vec<u8>> {
         let mut rest = Vec::new();
         match self.stream.read_to_end(&mut rest) {
-            // closed without a last word of TLS
+            // A close without a TLS close_notify alert is accepted.
             Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => Err(error.into()),
             _ => Ok(rest),
         }
     }
 
-    /// Reads so many bytes.
+    /// Reads exactly `count` bytes.
     pub fn bytes(&mut self, count: usize) -> Result<Vec<u8>> {
         let mut bytes = vec![0; count];
         self.stream.read_exact(&mut bytes)?;

@@ -5,14 +5,14 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 
 use super::Channel;
 
-/// Status, and the server's token of this scheme.
+/// Sends an authenticated request. Returns the status and the server's token for this scheme.
 pub(super) fn ask(
     channel: &mut Channel,
     scheme: &str,
     token: &[u8],
 ) -> Result<(u16, Option<Vec<u8>>)> {
     let token = STANDARD.encode(token);
-    // Basic is good for any request; the others have a place of their own
+    // Basic works on any request, while the other schemes have their own endpoint.
     let path = if scheme == "Basic" { "session" } else { "session/negotiate" };
     let request = format!(
         "GET /api/v1/{path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {scheme} {token}\r\n\r\n"

@@ -1,4 +1,4 @@
-//! Tickets, by MIT's library through `tests/tools/gss-client.py`.
+//! A Kerberos client that uses the MIT library through `tests/tools/gss-client.py`.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -10,22 +10,23 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 
 use super::Client;
 
-/// What the ticket is for and how it is wrapped.
+/// The target service of a ticket and the way it is wrapped.
 #[derive(Clone, Debug)]
 pub struct Token {
-    /// `KRB5CCNAME`.
+    /// The value of `KRB5CCNAME`.
     pub ccache: String,
-    /// Within SPNEGO.
+    /// Whether the token is wrapped in SPNEGO.
     pub spnego: bool,
-    /// `imap@mail.example.test`.
+    /// The service name, such as `imap@mail.example.test`.
     pub service: String,
-    /// tls-server-end-point, if it is to be bound.
+    /// The tls-server-end-point data, if channel binding is used.
     pub binding: Option<Vec<u8>>,
-    /// The round of RFC 4752 with this authorization identity, which may be empty.
+    /// If set, the security layer negotiation of RFC 4752 runs with this authorization identity,
+    /// which may be empty.
     pub sasl: Option<String>,
 }
 
-/// One exchange. The calling thread must be in the lab's host `mail`.
+/// The client side of one exchange. The calling thread must be in the lab's host `mail`.
 pub struct Kerberos {
     child: Child,
     input: ChildStdin,
@@ -33,7 +34,7 @@ pub struct Kerberos {
 }
 
 impl Kerberos {
-    /// Starts the library.
+    /// Starts the helper process.
     pub fn new(token: &Token) -> Result<Self> {
         let mut command = Command::new("/usr/bin/python3");
         command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py"));
@@ -53,7 +54,7 @@ impl Kerberos {
         Ok(Self { child, input, output })
     }
 
-    /// What the library says; nothing if it has ended.
+    /// Reads the helper's next token, which is empty if the helper has exited.
     fn hear(&mut self) -> Result<Vec<u8>> {
         let mut line = String::new();
         self.output.read_line(&mut line)?;
@@ -71,7 +72,7 @@ impl Client for Kerberos {
             [] => ".\n".to_owned(),
             bytes => STANDARD.encode(bytes) + "\n",
         };
-        // it may have ended: then there is nothing more to say
+        // The helper may have exited, in which case the response is empty.
         let _ = self.input.write_all(line.as_bytes());
         self.hear()
     }

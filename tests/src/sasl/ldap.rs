@@ -1,4 +1,4 @@
-//! Bind with SASL (RFC 4511 §4.2).
+//! The LDAP SASL bind operation (RFC 4511 §4.2).
 
 use anyhow::{Context, Result, bail};
 
@@ -7,14 +7,14 @@ use super::{Channel, spnego::tlv};
 const SUCCESS: u8 = 0;
 const IN_PROGRESS: u8 = 14;
 
-/// How a bind goes on.
+/// The result of one bind request.
 pub(super) enum Answer {
     Done,
     Challenge(Vec<u8>),
     Refused(String),
 }
 
-/// One bind request and its response.
+/// Sends one bind request and parses its response.
 pub(super) fn bind(
     channel: &mut Channel,
     id: u8,
@@ -42,7 +42,7 @@ pub(super) fn bind(
     }
 }
 
-/// The content of the next element of the connection.
+/// Reads the next BER element from the connection and returns its content.
 fn element(channel: &mut Channel) -> Result<Vec<u8>> {
     let head = channel.bytes(2)?;
     let length = match head[1] {
@@ -55,7 +55,7 @@ fn element(channel: &mut Channel) -> Result<Vec<u8>> {
     channel.bytes(length)
 }
 
-/// The content of the first element, and what follows it.
+/// Returns the content of the first BER element and the bytes that follow it.
 fn split(bytes: &[u8]) -> Result<(&[u8], &[u8])> {
     let first = *bytes.get(1).context("a short element")?;
     let (length, header) = if first < 0x80 {

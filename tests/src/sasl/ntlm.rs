@@ -1,4 +1,4 @@
-//! NTLMv2 (MS-NLMP) with a MIC, without key exchange.
+//! An NTLMv2 client (MS-NLMP) with a MIC and without key exchange.
 
 use anyhow::{Context, Result};
 use hmac::{Hmac, KeyInit, Mac};
@@ -7,7 +7,8 @@ use md5::Md5;
 
 use super::Client;
 
-/// Unicode, NTLM, extended session security, target info, 128 bits, always sign, request target.
+/// The negotiate flags: Unicode, NTLM, extended session security, target info, 128 bits, always
+/// sign and request target.
 const FLAGS: u32 = 0x2088_8205;
 const SIGNATURE: &[u8] = b"NTLMSSP\0";
 const HEADER: usize = 88;
@@ -17,21 +18,18 @@ const AV_FLAGS: u16 = 6;
 const AV_TIMESTAMP: u16 = 7;
 const AV_BINDING: u16 = 10;
 
-/// One exchange.
+/// The client side of one exchange.
 pub struct Ntlm {
-    /// Domain; empty for a local user.
+    /// The domain, which is empty for a local user.
     pub domain: String,
-    /// Name.
     pub name: String,
-    /// Password.
     pub password: String,
-    /// tls-server-end-point, if it is to be bound.
+    /// The tls-server-end-point data, if channel binding is used.
     pub binding: Option<Vec<u8>>,
     negotiate: Vec<u8>,
 }
 
 impl Ntlm {
-    /// An exchange about to begin.
     pub fn new(domain: &str, name: &str, password: &str, binding: Option<Vec<u8>>) -> Self {
         let mut negotiate = [SIGNATURE, &1u32.to_le_bytes(), &FLAGS.to_le_bytes()].concat();
         negotiate.extend([0; 16]);
@@ -92,7 +90,7 @@ fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     mac.finalize().into_bytes().into()
 }
 
-/// MD5 of gss_channel_bindings_struct without addresses (MS-NLMP §2.2.2.1).
+/// Returns the MD5 hash of a gss_channel_bindings_struct without addresses (MS-NLMP §2.2.2.1).
 fn binding(end_point: &[u8]) -> Vec<u8> {
     let data = [b"tls-server-end-point:", end_point].concat();
     let length = (data.len() as u32).to_le_bytes();

@@ -1,4 +1,4 @@
-//! SCRAM-SHA-256 and -PLUS (RFC 5802, RFC 7677).
+//! A client for SCRAM-SHA-256 and SCRAM-SHA-256-PLUS (RFC 5802, RFC 7677).
 
 use std::num::NonZeroU32;
 
@@ -8,24 +8,24 @@ use ring::{digest, hmac, pbkdf2};
 
 use super::Client;
 
-/// One exchange.
+/// The client side of one exchange.
 pub struct Scram {
-    /// gs2-header with the authorization identity: `n,,` or `p=tls-exporter,a=boss,`.
+    /// The gs2-header, including the authorization identity, such as `n,,` or
+    /// `p=tls-exporter,a=boss,`.
     pub header: String,
-    /// Channel binding data; empty without.
+    /// The channel binding data, which is empty if none is used.
     pub binding: Vec<u8>,
-    /// Name, without characters that need to be escaped.
+    /// The user name. It must not contain characters that need escaping.
     pub name: String,
-    /// Password in ASCII.
+    /// The password, in ASCII.
     pub password: String,
-    /// Anything but a comma.
+    /// The client nonce. It must not contain a comma.
     pub nonce: String,
-    /// What the server has to say at the end.
+    /// The expected server signature.
     pub signature: Option<Vec<u8>>,
 }
 
 impl Scram {
-    /// An exchange about to begin.
     pub fn new(header: &str, binding: Vec<u8>, name: &str, password: &str) -> Self {
         let nonce = format!("nonce-{:?}", std::time::Instant::now()).replace([',', ' '], "");
         let (name, password, header) = (name.to_owned(), password.to_owned(), header.to_owned());

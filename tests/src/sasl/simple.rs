@@ -1,4 +1,4 @@
-//! Mechanisms of one or two messages.
+//! Clients for the mechanisms that need only one or two messages.
 
 use anyhow::{Result, bail};
 
@@ -6,11 +6,9 @@ use super::Client;
 
 /// PLAIN (RFC 4616).
 pub struct Plain {
-    /// Whom to act as; may be empty.
+    /// The authorization identity, which may be empty.
     pub authzid: String,
-    /// Name.
     pub name: String,
-    /// Password.
     pub password: String,
 }
 
@@ -26,9 +24,7 @@ impl Client for Plain {
 
 /// Basic (RFC 7617).
 pub struct Basic {
-    /// Name.
     pub name: String,
-    /// Password.
     pub password: String,
 }
 
@@ -44,9 +40,7 @@ impl Client for Basic {
 
 /// LOGIN (draft-murchison-sasl-login).
 pub struct Login {
-    /// Name.
     pub name: String,
-    /// Password.
     pub password: String,
 }
 
@@ -64,9 +58,9 @@ impl Client for Login {
     }
 }
 
-/// EXTERNAL (RFC 4422 appendix A): the proof is in the handshake.
+/// EXTERNAL (RFC 4422 appendix A). The TLS handshake authenticates the client.
 pub struct External {
-    /// Whom to act as; may be empty.
+    /// The authorization identity, which may be empty.
     pub authzid: String,
 }
 
@@ -75,7 +69,8 @@ impl Client for External {
         Ok(Some(self.authzid.clone().into_bytes()))
     }
 
-    /// A protocol may not tell an empty first message from none.
+    /// Repeats the identity, because some protocols cannot distinguish an empty initial response
+    /// from an absent one.
     fn next(&mut self, _: &[u8]) -> Result<Vec<u8>> {
         Ok(self.authzid.clone().into_bytes())
     }
@@ -83,7 +78,6 @@ impl Client for External {
 
 /// OAUTHBEARER (RFC 7628).
 pub struct Bearer {
-    /// The token.
     pub token: String,
 }
 

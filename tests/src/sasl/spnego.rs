@@ -1,4 +1,4 @@
-//! SPNEGO (RFC 4178, MS-SPNG) around NTLM, offered as the only mechanism.
+//! An SPNEGO client (RFC 4178, MS-SPNG) that offers NTLM as its only mechanism.
 
 use anyhow::{Context, Result};
 
@@ -8,7 +8,7 @@ const SPNEGO: &[u8] = b"\x06\x06\x2b\x06\x01\x05\x05\x02";
 const NTLMSSP: &[u8] = b"\x06\x0a\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
 const SIGNATURE: &[u8] = b"NTLMSSP\0";
 
-/// One exchange.
+/// The client side of one exchange.
 pub struct Spnego(pub Ntlm);
 
 impl Client for Spnego {
@@ -22,7 +22,7 @@ impl Client for Spnego {
     fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         let Some(at) = challenge.windows(SIGNATURE.len()).position(|bytes| bytes == SIGNATURE)
         else {
-            // accept-completed: nothing more to say
+            // The server sent accept-completed, so the response is empty.
             return Ok(Vec::new());
         };
         let length = length_before(challenge, at).context("a token without length")?;
@@ -32,7 +32,7 @@ impl Client for Spnego {
     }
 }
 
-/// The length of the octet string whose content begins at `at`.
+/// Returns the length of the octet string whose content starts at `at`.
 fn length_before(bytes: &[u8], at: usize) -> Option<usize> {
     for width in 0..=2 {
         let tag = at.checked_sub(width + 2)?;
@@ -47,7 +47,7 @@ fn length_before(bytes: &[u8], at: usize) -> Option<usize> {
     None
 }
 
-/// An element of DER.
+/// Encodes a DER element.
 pub(super) fn tlv(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len();
     let head = match length {

@@ -1,7 +1,7 @@
-//! Joining a real Active Directory by one form: the account, its names and keys, a sign-on with a ticket, a new password, leaving; and
-//! what is said when it cannot work.
+//! Tests joining a real Active Directory domain in one step: the machine account, its SPNs and
+//! keys, Kerberos login, key rotation, leaving the domain, and the error messages.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::{
     path::PathBuf,
@@ -33,7 +33,7 @@ fn password_file(node: &TestNode, name: &str, password: &str) -> Result<String> 
     Ok(path.display().to_string())
 }
 
-/// Joins by the command line; `more` are further arguments.
+/// Runs `directory join` with `extra_args` appended.
 fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), more: &[&str]) -> Result<Output> {
     let file = password_file(node, user.0, user.1)?;
     let ca = lab.ca.display().to_string();
@@ -63,7 +63,7 @@ fn joined(node: &TestNode, lab: &AdLab, more: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Signs on at IMAP with a ticket.
+/// Logs in to IMAP with a Kerberos ticket.
 async fn signs_on(ccache: &str) -> Result<()> {
     signs_on_at(HOST, 143, ccache).await
 }
@@ -85,7 +85,8 @@ async fn signs_on_at(host: &str, port: u16, ccache: &str) -> Result<()> {
     Ok(())
 }
 
-/// A ticket for IMAP in a cache of its own; its key version.
+/// Obtains an IMAP service ticket in a separate credential cache. Returns the cache and the
+/// ticket's key version.
 async fn ticket(lab: &AdLab, cache: &str) -> Result<(String, u32)> {
     ticket_for(lab, HOST, cache).await
 }
@@ -103,13 +104,15 @@ async fn ticket_for(lab: &AdLab, host: &str, cache: &str) -> Result<(String, u32
     Ok((ccache, version.with_context(|| printed)?))
 }
 
-/// Takes the names of the lab's old mail service away, as the remedy of the refused join says.
+/// Removes the SPNs from the lab's existing mail service account, as the error message of the
+/// failed join advises.
 async fn free_names(lab: &AdLab) -> Result<()> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
 }
 
-/// What is printed for the administrator of a kind of controller, line by line.
+/// Returns the command lines that are printed for the administrator of one kind of domain
+/// controller.
 fn printed_commands(node: &TestNode, lab: &AdLab, title: &str) -> Result<Vec<String>> {
     let all = node.json(["directory", "commands", "--domain", &lab.dns_domain])?;
     let all = all.as_array().context("no list")?;
@@ -135,7 +138,7 @@ fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
         let folder = lab.folder.join("keytabs");
         for line in printed_commands(&node, &lab, "Samba domain controller")? {
             let mut shell = lab.exec("dc1", "sh");
-            // the password that `net` asks for
+            // `net` reads its password from `PASSWD`.
             shell.args(["-c", &line]).current_dir(&folder).env("PASSWD", &lab.admin_password);
             let output = shell.output().await?;
             ensure!(output.status.success(), "{line}: {}", text(&output));
@@ -148,7 +151,8 @@ fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
     });
 }
 
-/// What the check-up says; it ends with an error when something has failed.
+/// Returns the findings of `auth doctor`, and checks that it exits with an error exactly if a check
+/// failed.
 fn doctor(node: &TestNode) -> Result<Value> {
     let output = node.command(["auth", "doctor", "--json"])?;
     let findings: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output))?;
@@ -167,7 +171,7 @@ fn verdicts(findings: &Value) -> Vec<(String, String)> {
 fn a_node_joins_by_one_command_and_its_key_is_changed_without_a_refused_ticket() {
     lab::run(|lab| async move {
         let node = node(NodeOptions::default())?;
-        // Before anything is made: somebody else has the names.
+        // The join fails before it creates anything, because another account has the SPNs.
         let output = join(&node, &lab, administrator(&lab), &[])?;
         let said = text(&output);
         ensure!(!output.status.success(), "{said}");
@@ -188,10 +192,10 @@ fn a_node_joins_by_one_command_and_its_key_is_changed_without_a_refused_ticket()
         signs_on(&before).await?;
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
-        // An account of that name is not taken over by mistake.
+        // An existing account with that name is not taken over by accident.
         let said = text(&join(&node, &lab, administrator(&lab), &[])?);
         ensure!(said.contains("already") && said.contains("--replace"), "{said}");
-        // A new key: tickets of both are taken.
+        // After a key rotation, tickets for both key versions are accepted.
         let rotated = node.json(["directory", "rotate-key"])?;
         ensure!(rotated["before"] == old && rotated["after"] == old + 1, "{rotated}");
         signs_on(&before).await?;
@@ -199,7 +203,7 @@ fn a_node_joins_by_one_command_and_its_key_is_changed_without_a_refused_ticket()
         ensure!(new == old + 1, "the ticket has key version {new}");
         signs_on(&after).await?;
         node.json(["source", "sync", &lab.dns_domain])?;
-        // The key is changed by somebody else: the check-up says so before users do.
+        // Joining again with `--replace` sets new keys, and tickets for them are accepted.
         joined(&node, &lab, &["--replace"])?;
         let (replaced, _) = ticket(&lab, "replaced").await?;
         signs_on(&replaced).await?;
@@ -230,7 +234,7 @@ async fn leave(node: &TestNode, lab: &AdLab) -> Result<()> {
     Ok(())
 }
 
-/// Makes a user who may make computers in an organizational unit, and nothing else.
+/// Creates a user whose only right is to create computers in one organizational unit.
 async fn delegate(lab: &AdLab, name: &str, ou: &str) -> Result<String> {
     let password = "Joiner-Pass-2026".to_owned();
     let add = AdminOp::AddUser {
@@ -243,7 +247,7 @@ async fn delegate(lab: &AdLab, name: &str, ou: &str) -> Result<String> {
     let shown = show.args(["user", "show", name, "--attributes=objectSid"]).output().await?;
     let shown = text(&shown);
     let sid = shown.lines().find_map(|line| line.strip_prefix("objectSid: ")).context("no SID")?;
-    // CreateChild for the class computer
+    // The ACE grants CreateChild for the computer class.
     let sddl = format!("(OA;CI;CC;bf967a86-0de6-11d0-a285-00aa003049e2;;{sid})");
     let mut acl = lab.exec("dc1", "samba-tool");
     acl.args(["dsacl", "set", "--objectdn", &format!("OU={ou},{}", lab.base_dn), "--sddl", &sddl]);
@@ -252,7 +256,7 @@ async fn delegate(lab: &AdLab, name: &str, ou: &str) -> Result<String> {
     Ok(password)
 }
 
-/// The lines that a refused join says.
+/// Runs a join that must fail, checks that its output contains `parts`, and returns the output.
 fn refused(node: &TestNode, words: &[&str], parts: &[&str]) -> Result<String> {
     let output = node.command(words)?;
     let said = text(&output);
@@ -339,12 +343,12 @@ fn a_join_that_cannot_work_makes_nothing_and_says_what_to_do() {
                 words.iter().map(String::as_str).chain(more.iter().copied()).collect();
             refused(&node, &all, parts)?;
         }
-        // A certificate that signs itself is agreed to by its fingerprint.
+        // An untrusted certificate is accepted by its fingerprint.
         let look = node.json(["directory", "look", "--domain", domain, "--ca-file", &other_ca])?;
         ensure!(look["trusted"] == false, "{look}");
         let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
         let mut all: Vec<String> = words(domain, "joiner", "", &other_ca);
-        // Somebody who may only make computers in one place.
+        // This user may only create computers in one organizational unit.
         let password = delegate(&lab, "joiner", "Machines").await?;
         all[7] = password_file(&node, "joiner", &password)?;
         all.extend(["--ou", "OU=Machines", "--trust", fingerprint].map(str::to_owned));
@@ -394,7 +398,8 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
                 lab.ca.display()
             )
         };
-        // Neither DNS nor the system's configuration names a KDC to the node: it has to know them from what it was given.
+        // Neither DNS nor the system configuration names a KDC, so the node must use the
+        // controllers from its answers file.
         let nothing = lab.folder.join("no-realms.conf");
         std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
         let options = NodeOptions {
@@ -402,7 +407,7 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
             environment: vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())],
             ..NodeOptions::default()
         };
-        // Nothing is made, neither here nor there, if it cannot work.
+        // A failed join creates nothing, either on the node or in the domain.
         let error = node(options.clone()).err().map(|e| format!("{e:#}")).unwrap_or_default();
         ensure!(error.contains("posthouse-mail has the service principal name"), "{error}");
         free_names(&lab).await?;
@@ -413,7 +418,7 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
         ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
         let list = node.json(["directory", "list"])?;
         ensure!(list[0]["account"] == "POSTHOUSE$", "{list}");
-        // What Outlook asks for.
+        // Outlook requests this SPN.
         let outlook = lab
             .exec("mail", "kvno")
             .arg(format!("SMTPSVC/{HOST}"))
@@ -427,13 +432,14 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
     });
 }
 
-/// What the page shows of a user, or nothing.
+/// Returns the user as `user list` reports it, if the user exists.
 async fn user(node: &TestNode, name: &str) -> Option<Value> {
     let users = node.json(["user", "list", name]).ok()?;
     users["items"].as_array()?.iter().find(|user| user["name"] == name).cloned()
 }
 
-/// The directory tells of changes: they arrive long before the next reading is due.
+/// Checks that the directory's change notifications trigger a sync long before the next scheduled
+/// one.
 async fn changes_arrive(lab: &AdLab, node: &TestNode) -> Result<()> {
     node.json(["setting", "set", "sources.interval_seconds", "3600"])?;
     let add = AdminOp::AddUser {
@@ -471,7 +477,8 @@ fn enabled(user: &Value) -> bool {
     user["enabled"] == true
 }
 
-/// Kills the node while it changes the machine's password: before the directory knows it, around that moment, and after.
+/// Kills the node during a change of the machine password: before, around and after the moment at
+/// which the directory stores it.
 #[test]
 fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
     lab::run(|lab| async move {
@@ -508,10 +515,10 @@ fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
     });
 }
 
-/// Names of the cluster's nodes in the lab's `/etc/hosts`.
+/// Adds the cluster's nodes to the lab's `/etc/hosts`.
 fn name_nodes(lab: &AdLab, cluster: &TestCluster) -> Result<()> {
     use std::io::Write;
-    // this thread is inside the lab's host, whose files vanish with it
+    // This thread runs inside the lab's host, whose files are discarded with the lab.
     let present = std::fs::read_to_string("/etc/hosts")?;
     ensure!(present.contains(&lab.dc_host), "not inside the lab");
     let mut hosts = std::fs::OpenOptions::new().append(true).open("/etc/hosts")?;
@@ -541,7 +548,8 @@ fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
         for number in [1, 2] {
             signs_on_to(&lab, &cluster, number).await?;
         }
-        // The third node: the keytab follows, the names need an administrator.
+        // A third node receives the keytab automatically, but registering its SPNs requires an
+        // administrator.
         cluster.add("main")?;
         cluster.wait_until_whole()?;
         name_nodes(&lab, &cluster)?;
@@ -565,7 +573,7 @@ fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
         ])?;
         ensure!(set["notes"] == json!([]), "{set}");
         signs_on_to(&lab, &cluster, 3).await?;
-        // A new key is taken by all.
+        // All nodes accept a rotated key.
         cluster.node(1).json(["directory", "rotate-key"])?;
         for number in 1..=3 {
             signs_on_to(&lab, &cluster, number).await?;
@@ -574,7 +582,7 @@ fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
     });
 }
 
-/// Every node has the machine account's password and the keys of all services on its disk.
+/// Every node stores the machine account's password and the keys of all services on its disk.
 #[test]
 fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
     lab::run(|lab| async move {
@@ -589,7 +597,7 @@ fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
         let stolen = machine_keys(&lab).await?;
         ensure!(is_machine(&lab, &stolen).await?, "these are the keys of the account");
 
-        // It is removed: another password follows by itself, and nobody notices.
+        // Removing a node rotates the machine password automatically, without affecting users.
         cluster.kill(3)?;
         cluster.node(1).json(["cluster", "remove", "3", "--force", "--yes"])?;
         let changed = async || {
@@ -603,7 +611,8 @@ fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
             signs_on_to(&lab, &cluster, number).await?;
         }
 
-        // Whoever has the old keys could still make tickets for these nodes: not any more.
+        // The old keys could still be used to forge tickets for these nodes, until `--now` discards
+        // them.
         let (between, _) = ticket_for(&lab, &host, "between").await?;
         cluster.node(2).json(["directory", "rotate-key", "--now"])?;
         for (ticket, what) in [(&before, "before"), (&between, "between")] {
@@ -620,7 +629,7 @@ fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
     });
 }
 
-/// The keys of the machine account, as the domain has them.
+/// Exports the machine account's keys from the domain controller.
 async fn machine_keys(lab: &AdLab) -> Result<PathBuf> {
     let file = lab.folder.join("keytabs/stolen.keytab");
     let mut export = lab.exec("dc1", "samba-tool");
@@ -630,7 +639,7 @@ async fn machine_keys(lab: &AdLab) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Whether the domain takes whoever has these keys for the machine.
+/// Returns whether the domain accepts these keys for the machine account.
 async fn is_machine(lab: &AdLab, keys: &std::path::Path) -> Result<bool> {
     let mut kinit = lab.exec("mail", "kinit");
     kinit.args(["-k", "-c", "MEMORY:", "-t"]).arg(keys).arg("POSTHOUSE$");

@@ -1,6 +1,7 @@
-//! Mapping from a real Active Directory: accounts come, change, move and go; the controller goes and comes back.
+//! Tests account sync from a real Active Directory: accounts are created, changed, moved and
+//! deleted, and the controller fails and recovers.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::{path::Path, sync::Arc};
 
@@ -17,7 +18,8 @@ use posthouse_tests::lab::{self, AdLab, AdminOp};
 use serde_json::json;
 
 mod cutting_proxy {
-    //! Stands between a client and a controller and closes after so many bytes of answers.
+    //! A proxy between a client and a controller that closes the connection after a given number of
+    //! response bytes.
     use std::sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -30,7 +32,7 @@ mod cutting_proxy {
 
     pub(crate) struct Proxy {
         pub(crate) port: u16,
-        /// Bytes of answers that pass, over all connections.
+        /// The number of response bytes that may still pass, across all connections.
         pub(crate) left: Arc<AtomicU64>,
     }
 
@@ -68,7 +70,7 @@ mod cutting_proxy {
     }
 }
 
-/// A directory in this process, with the lab's domain as its source.
+/// An in-process directory with the lab's domain as its source.
 struct Office {
     lab: AdLab,
     directory: Directory,
@@ -97,7 +99,7 @@ fn spec(lab: &AdLab, domain: DomainId) -> SourceSpec {
         base: String::new(),
         user_filter: String::new(),
         removal_threshold_percent: 10,
-        // Tests read when they want.
+        // The tests trigger each sync explicitly.
         enabled: false,
         watermark: None,
         problem: String::new(),
@@ -167,7 +169,7 @@ impl Office {
         Ok(self.directory.change(actor(), Change::PutSource(Box::new(spec))).await?)
     }
 
-    /// A mapped user by sAMAccountName.
+    /// Returns a mapped user by sAMAccountName.
     fn user(&self, name: &str) -> Result<Arc<Account>> {
         self.directory.login(&format!("EXAMPLE\\{name}")).with_context(|| format!("no user {name}"))
     }
@@ -245,9 +247,9 @@ fn everybody_of_the_domain_is_mapped() {
         assert!(office.user("expired")?.user().and_then(|u| u.expires).is_some());
         assert!(office.user("alice")?.user().is_some_and(|u| u.expires.is_none()));
         assert!(office.user("krbtgt").is_err() && office.user("dc1$").is_err());
-        // alice, bob, and by way of nested groups carol, heidi, juergen
+        // The recipients are alice and bob, plus carol, heidi and juergen through nested groups.
         assert_eq!(office.recipients("staff@example.test"), 5);
-        // bob, and Clara elsewhere
+        // The recipients are bob and the external contact Clara.
         assert_eq!(office.recipients("sales@example.test"), 2);
         assert_eq!(members(&*office.group("ring-a")?), 2);
 
@@ -362,7 +364,7 @@ fn changes_are_told_by_dirsync_and_a_cookie_that_is_refused_leads_to_a_whole_rea
         let mark = || office.spec().watermark.as_deref().and_then(Watermark::decode);
         ensure!(mark().is_some_and(|mark| mark.uses_dirsync()), "the account for reading may");
 
-        // A title, a photo that goes, and a member: each is told of by itself.
+        // DirSync reports each change incrementally: a new title, a removed photo and a new member.
         let alice = office.user("alice")?.id;
         let set = |attributes| AdminOp::Modify { name: name("alice"), attributes };
         let boss = set(serde_json::json!({ "title": "Boss", "thumbnailPhoto": null }));
@@ -411,7 +413,8 @@ fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administra
         let heidi = office.user("heidi")?;
 
         office.admin(&[AdminOp::Delete { name: name("heidi") }]).await?;
-        // The account for reading sees no tombstones: a list of all keys tells, soon.
+        // The bind account cannot read tombstones, so the deletion is detected by the next listing
+        // of all keys.
         let out = || office.directory.account(heidi.id).is_some_and(|a| a.state == gone());
         for _ in 0..30 {
             if out() {
@@ -433,7 +436,7 @@ fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administra
         assert_eq!(withheld.missing, 20);
         assert!(office.spec().problem.contains("20 of"), "{}", office.spec().problem);
         assert_eq!(office.enabled(), all - 1);
-        // and again, without anything new in the directory
+        // The removals stay withheld when nothing has changed in the directory.
         assert_eq!(office.sync().await?.withheld, Some(withheld));
 
         let confirmed =
@@ -442,7 +445,7 @@ fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administra
         assert_eq!(office.enabled(), all - 21);
         assert_eq!(office.spec().problem, "");
 
-        // A filter that fits nobody, a base without anybody: no reason to disable everybody.
+        // A filter that matches no user, or a base without users, must not disable all accounts.
         for adjust in [
             (|s: &mut SourceSpec| s.user_filter = "(department=nowhere)".into())
                 as fn(&mut SourceSpec),
@@ -475,7 +478,8 @@ fn whoever_is_deleted_soon_after_another_is_out_soon_too() {
             office.sync().await?;
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
         }
-        // The keys were listed just now, and after this nothing changes in the directory any more.
+        // The keys have just been listed, and the directory does not change again after this
+        // deletion.
         office.admin(&delete("carol")).await?;
         while !out(carol) {
             ensure!(std::time::Instant::now() < deadline, "carol is still there");
@@ -559,7 +563,7 @@ fn the_next_controller_is_asked_when_one_does_not_answer() {
             Office::open(lab, |s| s.controllers = vec![dead, second.clone(), first]).await?;
         let status = office.sync().await?;
         assert_eq!(status.controller, format!("{second}:636"));
-        // The one that answered is asked first from now on.
+        // The controller that responded is tried first from now on.
         office.put_spec(|s| s.controllers.reverse()).await?;
         assert_eq!(office.sync().await?.controller, format!("{second}:636"));
         Ok(())
@@ -574,7 +578,8 @@ fn free_port() -> Result<u16> {
 fn an_answer_that_breaks_off_changes_nothing() {
     lab::run(|lab| async move {
         let proxy = cutting_proxy::start(format!("{}:636", lab.dc_ip)).await?;
-        // The certificate is for this name; the hosts file of the lab leads it to the proxy.
+        // The certificate is valid for this name, which the lab's hosts file now points at the
+        // proxy.
         let hosts = std::fs::read_to_string("/etc/hosts")?;
         std::fs::write("/etc/hosts", hosts.replace(&lab.dc2_ip, &lab.mail_ip))?;
         let controller = format!("{}:{}", lab.dc2_host, proxy.port);
@@ -816,7 +821,7 @@ fn a_preview_shows_what_would_come_or_says_what_to_do() {
     });
 }
 
-/// Copies the controller's database while it does not run.
+/// Copies the database of the stopped controller.
 async fn copy(from: &Path, to: &Path) -> Result<()> {
     let script = "mkdir -p \"$2\" && rm -rf \"$2\"/* && cp -a --preserve=all \"$1\"/. \"$2\"/";
     let mut command = tokio::process::Command::new("sh");
@@ -825,7 +830,8 @@ async fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A snapshot of a virtual machine, or a backup, that comes back without telling: its numbers are lower than those that were read.
+/// A controller that is silently restored from a VM snapshot or a backup has lower update sequence
+/// numbers than those already synced.
 #[test]
 fn a_controller_put_back_to_an_old_state_takes_nobody_s_mailbox_away() {
     lab::run(|lab| async move {

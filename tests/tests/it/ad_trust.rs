@@ -1,6 +1,7 @@
-//! What a cluster trusts in a real Active Directory: certificates that are renewed, and keys that somebody else has made.
+//! Tests a cluster's trust in a real Active Directory: renewed controller certificates and
+//! externally created keys.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::process::Output;
 
@@ -13,7 +14,7 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-/// Publishes the lab's authority as an enterprise authority does (MS-WCCE §3.2.1.4.3.1).
+/// Publishes the lab's CA as an enterprise CA does (MS-WCCE §3.2.1.4.3.1).
 const PUBLISH: &str = r#"
 import ssl, sys
 from ldb import SCOPE_ONELEVEL
@@ -34,7 +35,7 @@ sam.add({"dn": f"CN=Lab CA,{place}", "objectClass": "certificationAuthority", "c
          "authorityRevocationList": b"\0", "certificateRevocationList": b"\0"})
 "#;
 
-/// Gives the controller a new key and a new certificate of the same authority.
+/// Gives the controller a new key and a new certificate from the same CA.
 const RENEW: &str = "
 openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout new.key -out new.csr -subj \"/CN=$1\"
 printf 'subjectAltName = DNS:%s\\nextendedKeyUsage = serverAuth\\n' \"$1\" >new.ext
@@ -60,13 +61,13 @@ fn node(options: NodeOptions) -> Result<TestNode> {
     TestNode::with(NodeOptions { listen: Some("standard"), ..options })
 }
 
-/// Takes the names of the lab's old mail service away.
+/// Removes the SPNs from the lab's existing mail service account.
 async fn free_names(lab: &AdLab) -> Result<()> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
 }
 
-/// Joins by the fingerprint of the certificate that the controller shows, and nothing else.
+/// Joins the domain, trusting only the fingerprint of the controller's certificate.
 fn join_by_fingerprint(node: &TestNode, lab: &AdLab, more: &[&str]) -> Result<Output> {
     let look = node.json(["directory", "look", "--domain", &lab.dns_domain])?;
     ensure!(look["trusted"] == false && look["certificate"]["authority"] == false, "{look}");
@@ -86,7 +87,7 @@ fn password_file(node: &TestNode, password: &str) -> Result<String> {
     Ok(path.display().to_string())
 }
 
-/// The directory is read and passwords are verified.
+/// Checks that directory sync and password login work.
 fn goes_on(node: &TestNode, lab: &AdLab) -> Result<()> {
     let synced = node.command(["source", "sync", &lab.dns_domain])?;
     ensure!(synced.status.success(), "{}", text(&synced));
@@ -95,7 +96,7 @@ fn goes_on(node: &TestNode, lab: &AdLab) -> Result<()> {
     Ok(())
 }
 
-/// What the check-up finds of one kind.
+/// Returns the finding of `auth doctor` for one check.
 fn finding(node: &TestNode, check: &str) -> Result<Value> {
     let output = node.command(["auth", "doctor", "--json"])?;
     let findings: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output))?;
@@ -108,20 +109,20 @@ fn a_cluster_that_agreed_to_one_certificate_outlives_its_renewal() {
     lab::run(|lab| async move {
         free_names(&lab).await?;
         let node = node(NodeOptions::default())?;
-        // The directory publishes no authority: it is told what will happen.
+        // The directory publishes no CA, so the join warns about certificate renewal.
         let said = text(&join_by_fingerprint(&node, &lab, &[])?);
         for part in ["Only the certificate that dc1.", "stop when it is renewed", "--ca-file"] {
             ensure!(said.contains(part), "{part}: {said}");
         }
         mapped(&node, "alice").await?;
-        // Once there is one, the check-up finds it.
+        // Once a CA is published, the doctor finds it.
         let authority = lab.ca.display().to_string();
         on_controller(&lab, &["/usr/bin/python3", "-c", PUBLISH, &authority]).await?;
         let found = finding(&node, "certificate")?;
         ensure!(found["verdict"] == "ok" && !found.to_string().contains("no other"), "{found}");
         renew(&lab).await?;
         goes_on(&node, &lab).with_context(|| node.log())?;
-        // A join finds it by itself.
+        // A join finds the published CA automatically.
         let said = text(&join_by_fingerprint(&node, &lab, &["--replace"])?);
         ensure!(!said.contains("Only the certificate"), "{said}");
         renew(&lab).await?;
@@ -129,7 +130,7 @@ fn a_cluster_that_agreed_to_one_certificate_outlives_its_renewal() {
     });
 }
 
-/// Signs on at IMAP with a ticket.
+/// Logs in to IMAP with a Kerberos ticket.
 async fn signs_on(lab: &AdLab) -> Result<()> {
     let ccache = lab.kinit("alice").await?;
     let mut imtest = lab.exec("mail", "/usr/lib/cyrus/bin/imtest");
@@ -140,7 +141,7 @@ async fn signs_on(lab: &AdLab) -> Result<()> {
     Ok(())
 }
 
-/// A keytab as `ktpass` makes it: AES-256, with this salt.
+/// Creates a keytab as `ktpass` does, with AES-256 keys and this salt.
 async fn keytab(lab: &AdLab, services: &[String], salt: &str, password: &str) -> Result<String> {
     let path = lab.folder.join(format!("keytabs/{}.keytab", salt.len()));
     let _ = std::fs::remove_file(&path);
@@ -181,7 +182,7 @@ fn keys_of_an_account_fit_if_they_have_its_salt_and_are_told_of_if_not() {
         };
         let (services, salts) = (after("ktpass -princ"), after("-rawsalt"));
         ensure!(services.len() == salts.len() && services.len() > 5, "{lines:#?}");
-        // What the administrator runs, as far as Samba has it.
+        // These are the Samba equivalents of the commands that the administrator runs.
         let attributes =
             json!({ "servicePrincipalName": services, "msDS-SupportedEncryptionTypes": "24" });
         let name = || "posthouse".to_owned();
@@ -198,7 +199,7 @@ fn keys_of_an_account_fit_if_they_have_its_salt_and_are_told_of_if_not() {
             ensure!(found["verdict"] == verdict, "{salt}: {found}");
             ensure!(signs_on(&lab).await.is_ok() == (verdict == "ok"), "{salt}");
         }
-        // Or a node makes them itself.
+        // Alternatively, a node derives the keys itself.
         let wrong = keytab(&lab, &services, &of_the_service, password).await?;
         node.command(["auth", "put-keytab", &wrong])?;
         let file = password_file(&node, password)?;

@@ -1,4 +1,4 @@
-//! The address book of a running node with clients that people have: OpenLDAP's tools.
+//! Tests the LDAP address book of a running node with the OpenLDAP command-line tools.
 
 use std::{
     collections::BTreeMap,
@@ -33,7 +33,7 @@ fn command(node: &TestNode, service: &str, options: &[&str]) -> Command {
     command
 }
 
-/// Values of an attribute in the order in which they came.
+/// Returns the values of an attribute in the order of the output.
 fn values(output: &Output, attribute: &str) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
     let start = format!("{attribute}: ");
@@ -100,7 +100,8 @@ fn the_tools_of_openldap_page_and_sort() {
     }
 }
 
-/// Windows of a list as somebody scrolls and types: `before/after/offset/count` or `before/after:value`.
+/// Requests the VLV windows of a user who scrolls and types, written as `before/after/offset/count`
+/// or `before/after:value`.
 #[test]
 fn ldapsearch_scrolls_through_a_sorted_list() {
     let node = TestNode::start().unwrap();
@@ -114,7 +115,7 @@ fn ldapsearch_scrolls_through_a_sorted_list() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // what is no window ends the program
+    // Input that is not a window makes ldapsearch exit.
     let typed = format!("{}\nq\n", windows[1..].join("\n"));
     child.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
@@ -141,7 +142,7 @@ fn ldapsearch_scrolls_through_a_sorted_list() {
     assert_eq!(shown, want, "{output:?}");
 }
 
-/// Names and first values of the entries of an answer.
+/// Returns the DN and the first value of each attribute for every entry in the output.
 fn entries(output: &Output) -> Vec<(String, BTreeMap<String, String>)> {
     let text = String::from_utf8_lossy(&output.stdout);
     let mut entries = Vec::new();
@@ -190,7 +191,7 @@ fn each_client_finds_at_a_whole_node_what_it_asks_for() {
     ] {
         node.json([&[kind, "set", name], fields].concat()).unwrap();
     }
-    // who is there in the other test too
+    // These entries also exist in the LDAP crate's test of the same profiles.
     let known = ["uid=anna,", "uid=bob,", "cn=team,"];
     for sent in profiles::SENT {
         let scope = match sent.scope {
@@ -198,7 +199,7 @@ fn each_client_finds_at_a_whole_node_what_it_asks_for() {
             Scope::OneLevel => "one",
             Scope::Subtree => "sub",
         };
-        // the group has another name here
+        // The group has a different name on this node.
         let filter = sent.filter.replace("the team", "team");
         let head = ["-o", "ldif-wrap=no", "-b", sent.base, "-s", scope, &filter];
         let output = ldapsearch(&node, "ldaps", &[&head, sent.attributes].concat());
@@ -257,11 +258,11 @@ fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        // ends the scrolling; other searches may be over already
+        // This ends the VLV prompt. Searches without VLV may already have exited.
         let _ = child.stdin.take().unwrap().write_all(b"q\n");
         child.wait_with_output().unwrap()
     };
-    // contacts are read within a second on a quiet machine, and changes show after some
+    // Contacts load within a second on an idle machine, and changes take a few seconds to appear.
     let shows = |user: &str, base: &str, more: &[&str], wanted: &[&str]| {
         wait(PATIENCE, || {
             let output = search(user, base, more);
@@ -286,7 +287,7 @@ fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
     for base in ["dc=example,dc=test", "fn=public,fn=ContactRoot"] {
         shows("anna", base, &[], &["Bob Example"]);
     }
-    // lists to scroll in are kept, and one for all must have nobody's contacts
+    // VLV lists are cached, and a list that all users share must contain no personal contacts.
     shows("anna", "", &scroll, &["Bob Example"]);
     shows("bob", root, &scroll, &["Bob Example", "Boris Secret"]);
     shows("chen", "", &[], &["Bob Example"]);

@@ -1,5 +1,5 @@
-//! The appliance: its image is built from Debian packages and this program, and started in a virtual machine. The long
-//! scenarios are in `make image-test`.
+//! Builds the appliance image from Debian packages and the server binary, and boots it in a virtual
+//! machine. `make image-test` runs the long scenarios.
 
 use std::{fs, path::Path, process::Command};
 

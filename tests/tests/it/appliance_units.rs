@@ -1,12 +1,13 @@
-//! What the units of the appliance may do, as systemd itself scores it: from 0 (a sandbox) to 10 (everything).
+//! Checks the sandboxing of the appliance's units with systemd's exposure score, which ranges from
+//! 0 (fully sandboxed) to 10 (unrestricted).
 
 use std::{
     path::{Path, PathBuf},
     process::Command,
 };
 
-/// Units, and the most that they may score, in tenths. The node has no rights; what runs beside it is root and only
-/// without what it never needs.
+/// The maximum exposure score of each unit, in tenths. The node is unprivileged. The other units
+/// run as root and drop only the privileges that they never need.
 const LIMITS: &[(&str, u32)] = &[
     ("posthouse.service", 16),
     ("posthouse-host.service", 60),
@@ -15,7 +16,7 @@ const LIMITS: &[(&str, u32)] = &[
     ("posthouse-update@1.service", 35),
 ];
 
-/// All units in one folder, as they lie in the image.
+/// Copies all units into one directory, as they are laid out in the image.
 fn units(folder: &Path) {
     let image = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../image");
     let overlay = image.join("overlay/usr/lib/systemd/system/.");

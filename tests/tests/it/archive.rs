@@ -1,4 +1,5 @@
-//! The archive on real nodes: mail by SMTP into two stores, and what is left of it after a node has gone and after a restore.
+//! Tests the archive on real nodes: mail is delivered by SMTP to two stores, and must remain
+//! archived after a node leaves and after a restore.
 
 use std::{fs, process::Command, time::Duration};
 
@@ -14,7 +15,7 @@ use serde_json::json;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Whether the program did it, and what it says.
+/// Runs a CLI command, and returns whether it succeeded and its output.
 fn run(node: &TestNode, words: &[&str]) -> (bool, String) {
     let output = node.command(words).unwrap();
     (
@@ -29,7 +30,8 @@ fn done(node: &TestNode, words: &[&str]) -> String {
     text
 }
 
-/// Sender, who was signed on, recipients and directions of all mail, the oldest first.
+/// Returns the sender, authenticated users, recipients and directions of all archived messages,
+/// oldest first.
 fn archived(node: &TestNode) -> Vec<String> {
     let found = wait(PATIENCE, || node.json(["archive", "search", "--by", "chen"]));
     let status = || run(node, &["cluster", "status"]).1;
@@ -56,7 +58,7 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     };
     done(one, &["archive", "on"]);
     done(one, &["archive", "grant", "chen"]);
-    // the other node has the rules too
+    // This waits until the rules have reached the other node.
     wait(PATIENCE, || two.json(["archive", "search", "--by", "chen"])).unwrap();
 
     assert!(cluster.deliver(2, "info1", "both").unwrap().starts_with("250"));
@@ -96,7 +98,8 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     assert!(run(one, &["archive", "search", "--by", "admin"]).1.contains("right to search"));
     assert_eq!(one.json(["audit", "for words \"pump\""]).unwrap()[0]["who"], "chen@example.test");
 
-    // nor does an administrator of the domain get the right with a new password
+    // A domain administrator cannot gain archive access by resetting the password of a user who has
+    // it.
     let clerk = json!({"name": "clerk", "rights": "own_domain", "password": PASSWORD});
     assert_eq!(admin.request("POST", "/api/v1/users", Some(&clerk)).unwrap().0, 201);
     let id = one.json(["user", "show", "chen"]).unwrap()["id"].clone();

@@ -1,4 +1,4 @@
-//! Attacks on the whole program, and the table of all of them: docs/attacks.md.
+//! Tests attacks on the whole server, and checks the table of all attacks in docs/attacks.md.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-/// Attacks on what a node of today has.
+/// The attacks that apply to implemented features, and therefore need a test.
 const REQUIRED: &[u32] = &[
     1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 17, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28,
     29, 30, 32, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 48, 50,
@@ -31,14 +31,14 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The tests that the table names for each attack, as `file::name`.
+/// Returns the tests that the table lists for each attack as `file::name`.
 fn named_tests(table: &str) -> BTreeMap<u32, Vec<(String, String)>> {
     let mut named: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for row in table.lines().filter_map(|line| line.strip_prefix("| A")) {
         let (number, rest) = row.split_once('|').unwrap();
         let tests = rest.split('`').filter_map(|text| text.split_once(".rs::"));
         let tests = tests.map(|(file, test)| (format!("{file}.rs"), test.to_owned()));
-        // The heading begins with an A, too.
+        // The table heading also starts with an A.
         if let Ok(number) = number.trim().parse() {
             named.entry(number).or_default().extend(tests);
         }
@@ -46,7 +46,7 @@ fn named_tests(table: &str) -> BTreeMap<u32, Vec<(String, String)>> {
     named
 }
 
-/// Whether the file has a test function of this name.
+/// Returns whether the source text has a test function with this name.
 fn has_test(text: &str, name: &str) -> bool {
     let Some(at) = text.find(&format!("fn {name}(")) else { return false };
     let before = &text[..at];
@@ -89,7 +89,7 @@ fn imap(node: &TestNode, user: &str) -> Imap {
     Imap::sign_on(node.port("imaps"), &node.ca(), user, PASSWORD).unwrap()
 }
 
-/// One request of HTTP; head and body of the answer.
+/// Sends one HTTP request and returns the headers and body of the response.
 fn http(node: &TestNode, method: &str, path: &str, cookie: &str, body: &Value) -> String {
     let body = body.to_string();
     let mut lines = Lines::tls(node.port("admin"), &node.ca()).unwrap();
@@ -126,7 +126,7 @@ fn ldapsearch(node: &TestNode, service: &str, options: &[&str]) -> Output {
         .expect("ldapsearch starts: install ldap-utils")
 }
 
-/// A4
+/// Attack A4.
 #[test]
 fn a_password_is_neither_invited_nor_taken_before_tls() {
     let node = TestNode::start().unwrap();
@@ -140,7 +140,7 @@ fn a_password_is_neither_invited_nor_taken_before_tls() {
 
     for service in ["smtp", "submission"] {
         let mut smtp = Smtp::connect(node.port(service)).unwrap();
-        // \0anna\0 and the right password
+        // The response encodes `\0anna\0` and the correct password.
         let reply = smtp.command("AUTH PLAIN AGFubmEAQ29ycmVjdC1Ib3JzZS05LUJhdHRlcnk=").unwrap();
         assert!(reply.starts_with('5'), "{service}: {reply}");
     }
@@ -148,12 +148,12 @@ fn a_password_is_neither_invited_nor_taken_before_tls() {
     let output = ldapsearch(&node, "ldap", &who);
     assert_eq!(output.status.code(), Some(13), "confidentialityRequired: {output:?}");
 
-    // The same password is good under TLS: it was not refused for itself.
+    // The same password works over TLS, so the missing encryption caused the rejections.
     imap(&node, "anna");
     assert_eq!(ldapsearch(&node, "ldaps", &who).status.code(), Some(0));
 }
 
-/// A8
+/// Attack A8.
 #[test]
 fn control_characters_in_names_and_addresses_make_no_header_and_no_line() {
     let node = TestNode::start().unwrap();
@@ -202,7 +202,7 @@ fn control_characters_in_names_and_addresses_make_no_header_and_no_line() {
     }
 }
 
-/// A20
+/// Attack A20.
 #[test]
 fn names_with_wildcards_or_filter_characters_sign_nobody_on() {
     let node = TestNode::start().unwrap();
@@ -219,17 +219,18 @@ fn names_with_wildcards_or_filter_characters_sign_nobody_on() {
         let answer = http(&node, "POST", "/api/v1/session", "", &form);
         assert!(answer.starts_with("HTTP/1.1 401"), "HTTP {name}: {answer}");
     }
-    // The password is right, and nothing is locked: with the name itself it opens.
+    // The real name logs in, which shows that the password is correct and the account is not
+    // locked.
     imap(&node, "anna");
     assert!(ldapsearch(&node, "ldaps", &["-D", "anna", "-w", PASSWORD]).status.success());
     let form = json!({"name": "anna", "password": PASSWORD});
     assert!(http(&node, "POST", "/api/v1/session", "", &form).starts_with("HTTP/1.1 200"));
-    // Searches are escaped on our side, too: a text is found as it stands, or not at all.
+    // The server's own searches also treat the search text literally.
     let found = node.json(["user", "list", "*"]).unwrap();
     assert_eq!(found["total"], 0, "{found}");
 }
 
-/// A server with TLS that answers every bind in the same way and counts what it gets to read.
+/// A TLS server that sends the same response to every bind and reports the bytes that it receives.
 struct FakeController {
     address: SocketAddr,
     ca: String,
@@ -290,13 +291,14 @@ fn preview(node: &TestNode, source: &Value) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// A22
+/// Attack A22.
 #[test]
 fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_it() {
     let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
     elsewhere.set_nonblocking(true).unwrap();
     let url = format!("ldap://127.0.0.1:{}", elsewhere.local_addr().unwrap().port());
-    // BindResponse, result 10 (referral), with the URL of another server (RFC 4511 §4.1.9)
+    // This is a BindResponse with result 10 (referral) and the URL of another server
+    // (RFC 4511 §4.1.9).
     let referral = [&[0x04, url.len() as u8][..], url.as_bytes()].concat();
     let result = [&[0x0a, 1, 10, 4, 0, 4, 0, 0xa3, referral.len() as u8][..], &referral].concat();
     let op = [&[2, 1, 1, 0x61, result.len() as u8][..], &result].concat();
@@ -316,14 +318,14 @@ fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_
         let heard = asked.heard.recv_timeout(Duration::from_secs(10)).unwrap();
         assert_eq!(heard, b"", "a controller with a strange certificate heard something");
     }
-    // With a good certificate the password is said, and the referral is not followed.
+    // With a trusted certificate, the password is sent, but the referral is not followed.
     let error = preview(&node, &source(asked.controller(), "ldaps", &asked.ca));
     let heard = asked.heard.recv_timeout(Duration::from_secs(10)).unwrap();
     assert!(String::from_utf8_lossy(&heard).contains(BIND_CANARY), "the test hears passwords");
     assert!(error.contains("10") && !error.contains(BIND_CANARY), "{error}");
     assert!(elsewhere.accept().is_err(), "the referral was followed");
 
-    // Somebody who says that there is no TLS here hears nothing in the clear.
+    // A server that rejects StartTLS does not receive the password in cleartext.
     let stripping = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = stripping.local_addr().unwrap().port();
     let heard = std::thread::spawn(move || {
@@ -332,7 +334,7 @@ fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_
         let mut all = vec![0; 4096];
         let length = stream.read(&mut all).unwrap();
         all.truncate(length);
-        // ExtendedResponse, protocolError
+        // This is an ExtendedResponse with protocolError.
         stream.write_all(&[0x30, 12, 2, 1, 1, 0x78, 7, 0x0a, 1, 2, 4, 0, 4, 0]).unwrap();
         let _ = stream.read_to_end(&mut all);
         all
@@ -342,7 +344,7 @@ fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_
     assert!(!heard.is_empty() && !String::from_utf8_lossy(&heard).contains(BIND_CANARY));
 }
 
-/// A23
+/// Attack A23.
 #[test]
 fn who_is_disabled_is_out_of_open_connections_and_sessions() {
     let node = TestNode::start().unwrap();
@@ -369,7 +371,7 @@ fn who_is_disabled_is_out_of_open_connections_and_sessions() {
     assert!(reply.unwrap().starts_with("250"), "mail is kept for whoever comes back");
 }
 
-/// A35
+/// Attack A35.
 #[test]
 fn after_a_restart_of_the_set_up_neither_the_old_code_nor_the_old_cookie_opens_it() {
     let mut node =
@@ -401,7 +403,7 @@ fn after_a_restart_of_the_set_up_neither_the_old_code_nor_the_old_cookie_opens_i
     }
 }
 
-/// Files below a folder that hold `needle`.
+/// Returns the files under `folder` that contain `needle`.
 fn files_with(folder: &Path, needle: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -417,7 +419,7 @@ fn files_with(folder: &Path, needle: &str) -> Vec<PathBuf> {
     found
 }
 
-/// A36 and A48
+/// Attacks A36 and A48.
 #[test]
 fn planted_secrets_are_in_no_file_log_line_or_answer() {
     const SIGN_ON: &str = "canary-Sign-On-9982";
@@ -470,7 +472,7 @@ fn planted_secrets_are_in_no_file_log_line_or_answer() {
     let log = node.log();
     assert!(log.contains(" TRACE ") || log.contains("TRACE"), "the log is at its loudest");
     for secret in [PASSWORD, BIND_CANARY, SIGN_ON] {
-        // As text, and as debug output shows bytes.
+        // Each secret is searched for as text, as a `Debug` byte list and as hexadecimal.
         let list = format!("{:?}", secret.as_bytes());
         let hex: String = secret.bytes().map(|byte| format!("{byte:02x}")).collect();
         for form in [secret, list.trim_matches(['[', ']']), &hex] {
@@ -482,7 +484,7 @@ fn planted_secrets_are_in_no_file_log_line_or_answer() {
     assert!(!files_with(node.data(), "anna").is_empty(), "the test finds what is there");
 }
 
-/// Lets the next sync of every thread of a running node fail.
+/// Makes the next fsync of every thread of a running node fail.
 struct BadDisk(Child);
 
 impl BadDisk {
@@ -527,7 +529,7 @@ impl Drop for BadDisk {
     }
 }
 
-/// A44
+/// Attack A44.
 #[test]
 fn a_sync_that_failed_once_is_never_taken_for_done() {
     let mut node = TestNode::start().unwrap();
@@ -545,7 +547,8 @@ fn a_sync_that_failed_once_is_never_taken_for_done() {
     if let Ok(reply) = &failed {
         assert!(reply.starts_with('4'), "no 250 without a sync: {reply}");
     }
-    // The disk is fine again, but what the kernel threw away nobody knows: nothing more is taken until a restart.
+    // The disk works again, but the kernel may have discarded dirty pages, so the node accepts no
+    // mail until it is restarted.
     if let Ok(reply) = deliver(&node, "after it failed") {
         assert!(!reply.starts_with("250"), "{reply}\n{}", node.log());
     }
@@ -563,7 +566,7 @@ fn a_sync_that_failed_once_is_never_taken_for_done() {
     assert!(count("while the disk fails") <= 1, "{ids:?}");
 }
 
-/// A48
+/// Attack A48.
 #[test]
 fn a_line_of_the_log_cannot_be_forged_by_names_from_outside() {
     let node = TestNode::start().unwrap();
@@ -580,7 +583,7 @@ fn a_line_of_the_log_cannot_be_forged_by_names_from_outside() {
     assert!(!log.lines().any(|line| line.starts_with("forged")) && !log.contains('\x1b'), "{log}");
 }
 
-/// A28
+/// Attack A28.
 #[test]
 fn guesses_by_all_protocols_count_together_and_lock_nobody_else_out() {
     let node = TestNode::start().unwrap();

@@ -1,4 +1,4 @@
-//! Backups: a domain whose machines are all gone comes back on a blank one.
+//! Tests that a domain is restored on a blank node after all its nodes are lost.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -10,7 +10,8 @@ use posthouse_tests::{
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What the program says, and whether it did it.
+/// Runs a backup command on `file` with the test passphrase, and returns whether it succeeded and
+/// its output.
 fn run(node: &TestNode, words: &[&str], file: &Path) -> (bool, String) {
     let passphrase = node.scratch().join("passphrase");
     fs::write(&passphrase, "a passphrase of the test\n").unwrap();
@@ -37,7 +38,7 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("all.posthouse");
-    // the mailboxes of both stores are in it, whichever node makes it
+    // The backup contains the mailboxes of both stores, whichever node creates it.
     done(cluster.node(2), &["backup", "create"], &file);
     assert!(cluster.deliver(1, "anna", "later").unwrap().starts_with("250"));
     let shown = cluster.node(2).json(["audit", "took a backup"]).unwrap();
@@ -56,11 +57,11 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
     cluster.wait_for_inbox(1, "bob", &["two"]).unwrap();
 
-    // what it began with is in no log: who joins gets it all the same
+    // The restored data is not in any Raft log, but a joining node still receives it.
     let new = cluster.add("main").unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     cluster.wait_for_inbox(new, "bob", &["two"]).unwrap();
     assert_eq!(cluster.node(new).json(["user", "list"]).unwrap()["total"], 4);
-    // the other machine of then belongs to nobody
+    // The other node of the old cluster is not a member of the restored one.
     cluster.restart(2).unwrap();
     wait(PATIENCE, || {
         let nodes = cluster.node(1).json(["cluster", "status"])?;
@@ -89,7 +90,7 @@ fn a_restore_that_breaks_off_leaves_a_blank_node() {
     assert!(!node.data().join("restoring").exists());
     done(&node, &["backup", "restore"], &whole);
 
-    // as it is when the power goes at the end, and in the middle
+    // These states simulate a power failure at the end of a restore, and in the middle of one.
     fs::write(node.data().join("restoring"), "").unwrap();
     done(&node, &["backup", "restore"], &whole);
     fs::write(node.data().join("restoring"), "").unwrap();
@@ -97,6 +98,6 @@ fn a_restore_that_breaks_off_leaves_a_blank_node() {
     node.options_mut().no_answers = true;
     node.spawn().unwrap();
     assert!(node.log().contains("this node is blank again"), "{}", node.log());
-    // it listens a moment before it says so
+    // The node starts listening shortly before it logs this line.
     node.wait_for_log(&["not set up yet"]).unwrap();
 }

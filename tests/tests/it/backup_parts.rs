@@ -1,4 +1,5 @@
-//! A folder comes back out of an older backup while mail comes in and the node that restores it dies.
+//! Tests that a folder is restored from an older backup while mail arrives and the restoring node
+//! crashes.
 
 use std::{
     collections::BTreeMap,
@@ -19,10 +20,10 @@ use posthouse_tests::{
 };
 use serde_json::Value;
 
-/// What is restored, and what is not.
+/// The first three folders are restored, and the last one is not.
 const FOLDERS: [&str; 4] = ["INBOX", "INBOX/Projects", "INBOX/Projects/Old", "Private"];
 
-/// By folder: flags, date and text of each message, sorted.
+/// The sorted flags, dates and texts of the messages in each folder.
 type Mail = BTreeMap<&'static str, Vec<String>>;
 
 fn imap(cluster: &TestCluster, user: &str) -> Imap {
@@ -59,14 +60,14 @@ fn mail(imap: &mut Imap) -> Mail {
     FOLDERS.into_iter().map(&mut of).collect()
 }
 
-/// Asks the nodes in turn: one of them may be dead.
+/// Runs a CLI command on the nodes in turn until one succeeds, because one of them may be dead.
 fn ask(cluster: &TestCluster, words: &[&str]) -> Value {
     let mut nodes = cluster.running().into_iter().rev().cycle();
     let answer = wait(PATIENCE, || cluster.node(nodes.next().unwrap()).json(words));
     answer.unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()))
 }
 
-/// A process that has ended, and that nobody has waited for.
+/// Returns whether the node's process has exited without being reaped.
 fn is_dead(cluster: &TestCluster, node: usize) -> bool {
     fs::read_to_string(format!("/proc/{}/stat", cluster.node(node).pid())).unwrap().contains(") Z ")
 }
@@ -76,7 +77,8 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
-/// Sends to Anna by all nodes in turn until it is told to stop; notes each message, and whether it was acknowledged.
+/// Sends mail to Anna through all nodes in turn until `stop` is set. Records each message and
+/// whether it was acknowledged.
 fn send(endpoints: &[Endpoint], sent: &Mutex<Vec<(String, bool)>>, stop: &AtomicBool) {
     for (number, endpoint) in endpoints.iter().cycle().enumerate() {
         if stop.load(Ordering::Relaxed) {
@@ -94,11 +96,12 @@ fn send(endpoints: &[Endpoint], sent: &Mutex<Vec<(String, bool)>>, stop: &Atomic
 #[test]
 fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader_dies() -> Result<()>
 {
-    // the node that begins a restore dies when its first portion is in the store, before anybody has heard of that
+    // The node that starts a restore crashes after it has stored the first batch, before it records
+    // that progress.
     let environment = vec![("POSTHOUSE_FAIL_POINT".to_owned(), "restore-portion".to_owned())];
     let mut cluster =
         TestCluster::with(ClusterOptions { environment, ..ClusterOptions::nodes(3) })?;
-    // it leads her store, too
+    // Anna's mailbox is moved to a store that the same node leads.
     let leader = cluster.wait_for_leader(1, 0, |_| true)?;
     let store =
         (1..=3).find(|store| cluster.leader(1, *store).is_ok_and(|led| led == Some(leader)));
@@ -217,7 +220,7 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
         Ok((output.status.success(), plans["items"][0]["rehearsal"].clone()))
     };
     let (passed, report) = rehearsal()?;
-    // all that was ever added: what was deleted is in the bins
+    // The count covers every message ever added, because deleted ones are in recoverable items.
     assert!(passed && report["passed"] == true && report["messages"] == 105, "{report:#}");
     let file = files(&folder.path().join("bodies")).into_iter().min().unwrap();
     let mut bytes = fs::read(&file)?;

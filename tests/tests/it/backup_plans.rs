@@ -1,4 +1,5 @@
-//! A plan by the command line: a failure is told, and a blank node fetches an older restore point.
+//! Tests backup plans through the CLI: a failure is reported, and a blank node is restored from an
+//! older restore point.
 
 use std::{fs, time::Duration};
 

@@ -1,5 +1,5 @@
-//! A source is not believed when it brings bad news: what the directory does, who keeps which mailbox, what the administrator
-//! sees.
+//! Tests that sync does not trust destructive results from a faulty LDAP source. Each test checks
+//! which accounts keep their mailboxes and what the administrator sees.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +12,6 @@ use posthouse_directory::{
 use posthouse_sources::{SourceOptions, SourceStatus, Syncer, SyncerOptions, plan, preview_entry};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, Mood, PASSWORD, READER};
 
-/// So many users the directory has.
 const USERS: u128 = 60;
 
 struct Office {
@@ -49,7 +48,7 @@ fn spec(fake: &FakeLdap, domain: DomainId) -> SourceSpec {
         base: String::new(),
         user_filter: String::new(),
         removal_threshold_percent: 10,
-        // Tests read when they want.
+        // The tests trigger each sync explicitly.
         enabled: false,
         watermark: None,
         problem: String::new(),
@@ -101,13 +100,13 @@ impl Office {
         Ok(self.directory.change(actor(), Change::PutSource(Box::new(spec))).await?)
     }
 
-    /// Reads everything, whatever was read before.
+    /// Runs a full sync by clearing the watermark.
     async fn read_anew(&self) -> Result<SourceStatus> {
         self.put_spec(|spec| spec.watermark = None).await?;
         self.sync().await
     }
 
-    /// Whose mailbox gets the mail for an address.
+    /// Returns the account whose mailbox receives the mail for an address.
     fn owner(&self, address: &str) -> Option<AccountId> {
         match self.directory.resolve(address).targets.as_slice() {
             [Target::Mailbox(id)] => Some(*id),
@@ -134,7 +133,8 @@ impl Office {
     }
 }
 
-/// What the directory does at a reading, and what the administrator is told.
+/// Each case is a behaviour of the directory during a sync, and the problem that is reported to the
+/// administrator.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_directory_that_misbehaves_costs_nobody_the_mailbox() -> Result<()> {
     let office = Office::open(people()).await?;
@@ -163,7 +163,7 @@ async fn a_directory_that_misbehaves_costs_nobody_the_mailbox() -> Result<()> {
         assert_eq!(office.spec().problem, told, "{mood:?}: it is kept for the administrator");
         assert_eq!(office.directory.accounts_of(office.source), before, "{mood:?}");
     }
-    // What is on other servers is passed over, and named.
+    // References to other servers are not followed, but produce a warning.
     office.fake.mood(Mood::References(url));
     let status = office.read_anew().await?;
     ensure!(
@@ -185,7 +185,8 @@ async fn a_controller_that_is_silent_or_false_is_passed_over_for_the_next() -> R
     let office = Office::open(people()).await?;
     let good = FakeLdap::start(people()).await?;
     let other = FakeLdap::start(Vec::new()).await?;
-    // One whose certificate is from elsewhere, one that nobody serves, and a good one.
+    // The first controller has an untrusted certificate, the second is not listening, and the third
+    // works.
     let dead = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     office
         .put_spec(|spec| {
@@ -202,7 +203,7 @@ async fn a_controller_that_is_silent_or_false_is_passed_over_for_the_next() -> R
     assert_eq!(office.enabled(), 60);
     assert!(other.with(|state| state.binds.is_empty()), "a false controller heard the password");
 
-    // It accepts, and says nothing.
+    // The controller accepts the connection but never responds.
     good.mood(Mood::Silent);
     let waiting = tokio::time::timeout(Duration::from_secs(3), office.sync()).await;
     assert!(waiting.is_err(), "nothing can have come");
@@ -228,7 +229,7 @@ async fn whoever_is_really_gone_is_disabled_and_many_at_once_are_asked_about() -
     let status = office.syncer.confirm_removals(office.source).await.map_err(anyhow::Error::msg)?;
     assert_eq!((status.disabled, office.enabled()), (19, 40));
 
-    // Back again: the same people, the same mailboxes.
+    // Users who reappear get their old mailboxes back.
     office.fake.with(|state| state.entries = people());
     office.read_anew().await?;
     assert_eq!(office.enabled(), 60);
@@ -288,7 +289,7 @@ async fn a_filter_that_leaves_people_out_is_no_reason_to_disable_them() -> Resul
     Ok(())
 }
 
-/// A23
+/// Attack A23.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn names_and_keys_that_come_to_others_do_not_take_the_mailbox_along() -> Result<()> {
     let office = Office::open(people()).await?;
@@ -296,21 +297,21 @@ async fn names_and_keys_that_come_to_others_do_not_take_the_mailbox_along() -> R
     let id = |n: u128| office.owner(&format!("user.{n}@example.test")).unwrap();
     let (one, two, three, four) = (id(1), id(2), id(3), id(4));
 
-    // Renamed, and a new user with the old name, in one reading.
+    // In one sync, a user is renamed and a new user takes the old name.
     office.change_user(1, |entry| {
         entry.dn = "uid=renamed,ou=people,dc=fake,dc=test".into();
         entry.set("uid", &["renamed"]);
     });
     office.fake.with(|state| state.entries.push(FakeEntry::user(101, "u1", &[])));
-    // A new key for the name of one who is gone.
+    // The name of a deleted user appears with a new key.
     office
         .change_user(2, |entry| entry.set("entryUUID", &["00000000-0000-0000-0000-0000000000ff"]));
-    // Somebody writes himself another's address and another's name.
+    // A user claims another user's address and principal name.
     office.change_user(3, |entry| {
         entry.set("mail", &["user.4@example.test", "USER.3@example.test", "u5@example.test"]);
         entry.set("krbPrincipalName", &["u4@FAKE.TEST", "u4@EVIL.TEST"]);
     });
-    // Two entries with one key.
+    // Two entries have the same key.
     office.fake.with(|state| {
         let mut twin = FakeEntry::user(6, "twin", &["twin@example.test"]);
         twin.set("modifyTimestamp", &["20260102000000Z"]);
@@ -344,7 +345,7 @@ async fn names_and_keys_that_come_to_others_do_not_take_the_mailbox_along() -> R
     ensure!(office.owner("twin@example.test").is_none(), "the twin is mapped");
     assert_eq!(office.directory.account(id(6)).context("u6")?.name, "u6");
 
-    // Everybody has another key: nothing is believed.
+    // If every user has a new key, the changes are withheld.
     let before = office.directory.accounts_of(office.source).len();
     office.fake.with(|state| {
         let rebuilt = (1..=USERS).map(|n| FakeEntry::user(n + 1_000, &format!("u{n}"), &[]));
@@ -384,7 +385,7 @@ async fn a_local_account_and_another_source_keep_what_they_have() -> Result<()> 
     ensure!(office.collision("u1").is_some() && office.collision("u2").is_some(), "not told");
     assert_eq!(office.enabled(), 59, "the mapped one of that name waits");
 
-    // A second source with the same people: the first keeps names and addresses.
+    // When a second source has the same users, the first source keeps the names and addresses.
     let second = FakeLdap::start(people()).await?;
     let mut other = spec(&second, office.domain);
     other.directory_domain = "second.test".into();
@@ -397,14 +398,14 @@ async fn a_local_account_and_another_source_keep_what_they_have() -> Result<()> 
     ensure!(late.iter().all(|account| account.state != State::Enabled), "{late:?}");
     assert_eq!(office.directory.collisions().len(), 62, "each is told");
 
-    // The local one goes: the mapped one gets its name by itself.
+    // When the local account is removed, the mapped account gets the name automatically.
     office.directory.change(actor(), Change::RemoveAccount(own)).await?;
     office.sync().await?;
     ensure!(office.owner("u1@example.test").is_some_and(|owner| owner != own), "u1 still waits");
     Ok(())
 }
 
-/// A20
+/// Attack A20.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn names_with_filter_characters_are_asked_for_as_they_are() -> Result<()> {
     let office = Office::open(people()).await?;
@@ -428,7 +429,8 @@ async fn names_with_filter_characters_are_asked_for_as_they_are() -> Result<()> 
     Ok(())
 }
 
-/// Commas, quotes and letters of all kinds in names; groups of 20,000; groups within each other.
+/// Covers DNs with commas, quotes and non-ASCII letters, a group with 20,000 members, and
+/// cyclically nested groups.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_and_odd_groups_have_their_members() -> Result<()> {
     const MANY: u128 = 20_000;

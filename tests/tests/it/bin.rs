@@ -1,4 +1,5 @@
-//! Whatever a program deletes, by whichever protocol, is in the bin and in the trail of a real node, and comes back.
+//! Tests on a real node that items deleted through any protocol appear in recoverable items and in
+//! the mailbox audit log, and can be recovered.
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
@@ -24,7 +25,8 @@ fn append(imap: &mut Imap, folder: &str, name: &str) -> Result<()> {
     imap.ok(&format!("APPEND {folder} {head} {{{}+}}\r\n{text}", text.len())).map(drop)
 }
 
-/// Status and answer.
+/// Sends a GET request, or a POST request if there is a body. Returns the status and the parsed
+/// response.
 fn ask(who: &Dav, path: &str, body: Option<Value>) -> Result<(u16, Value)> {
     let method = if body.is_some() { "POST" } else { "GET" };
     let body = body.map(|body| body.to_string()).unwrap_or_default();
@@ -48,7 +50,7 @@ fn jmap(who: &Dav, method: &str, mut arguments: Value) -> Result<Value> {
     Ok(answer["methodResponses"][0][1].take())
 }
 
-/// These fields of each item of a list, sorted.
+/// Returns one line with the given fields for each item of a list, sorted.
 fn lines(list: &Value, fields: &[&str]) -> Vec<String> {
     let field = |item: &Value, field: &&str| match item.pointer(&format!("/{field}")) {
         Some(Value::String(text)) => text.clone(),
@@ -116,7 +118,7 @@ fn delete_in_all_ways(node: &TestNode, anna: &Dav) -> Result<()> {
     Ok(())
 }
 
-/// Nobody gets into the bin of another, but for administrators of the domain.
+/// Checks that only the domain's administrators can access another user's recoverable items.
 fn strangers_stay_out(node: &TestNode, admin: &Dav, anna: &Dav) -> Result<()> {
     let domain = api(admin, "domains", Some(json!({"name": "branch.test"})))?["id"].clone();
     let clerk =
@@ -186,7 +188,7 @@ fn what_any_program_deletes_is_traced_and_comes_back() -> Result<()> {
     );
     strangers_stay_out(&node, &admin, &anna)?;
 
-    // one by the owner
+    // The owner recovers one item.
     let one = api(&anna, "session/bin?search=EXPUNGED", None)?["items"][0]["id"].clone();
     for expected in [1, 0] {
         let back = api(&anna, "session/bin/recover", Some(json!({"items": [one]})))?;
@@ -199,7 +201,7 @@ fn what_any_program_deletes_is_traced_and_comes_back() -> Result<()> {
         assert_eq!(ask(&anna, "/api/v1/session/bin/recover", Some(bad))?.0, 422);
     }
 
-    // erased for good, but not under a hold
+    // Items can be erased permanently, except under a hold.
     let erase = ["bin", "erase", "anna", "--folder", "Junk", "--yes"];
     let refusal = |words: &[&str]| -> Result<String> {
         let output = node.command(words)?;
@@ -214,7 +216,7 @@ fn what_any_program_deletes_is_traced_and_comes_back() -> Result<()> {
     assert!(refusal(&erase[..5])?.contains("--yes"));
     assert_eq!(node.json(erase)?["items"], 1);
 
-    // a folder, and all the rest, by the command line
+    // The CLI recovers one folder, and then all remaining items.
     let printed = node.command(["bin", "folders", "anna"])?.stdout;
     assert!(String::from_utf8_lossy(&printed).contains("Projects"));
     assert_eq!(node.json(["bin", "recover", "anna", "--folder", "Projects"])?["items"], 1);

@@ -1,4 +1,4 @@
-//! The pages in headless Chromium, against real nodes: `tests/browser` holds the scenarios.
+//! Tests the web UI in headless Chromium against real nodes. The scenarios are in `tests/browser`.
 
 use std::{ffi::OsStr, fs, process::Command};
 
@@ -187,7 +187,7 @@ fn the_cluster_of_one_node_is_shown_in_the_browser() -> Result<()> {
     run(&mut command, "the cluster of one")
 }
 
-/// One scene of `cluster-nodes.test.js` at the nodes that run.
+/// Runs one scene of `cluster-nodes.test.js` against the running nodes.
 fn scene(cluster: &TestCluster, name: &str, more: &[(&str, String)]) -> Result<()> {
     let running = cluster.running();
     let urls: Result<Vec<_>> = running.into_iter().map(|one| address(cluster.node(one))).collect();
@@ -218,7 +218,8 @@ fn three_nodes_are_shown_whole_with_a_move_with_one_cut_off_and_with_one_dead() 
 
 #[test]
 fn two_colleagues_use_the_webmail_by_keyboard_at_two_nodes_of_which_one_dies() -> Result<()> {
-    // where the directory is, there is no registry
+    // The packages are installed first, because the npm registry is unreachable from inside the
+    // lab.
     install()?;
     lab::run(|lab| async move {
         let more_answers = lab.answers();
@@ -263,9 +264,9 @@ fn a_fresh_node_joins_in_the_browser() -> Result<()> {
     run(&mut command, "joining")
 }
 
-/// The code that a node without settings shows on its console.
+/// Returns the set-up code that an unconfigured node prints on its console.
 fn setup_code(node: &TestNode) -> Result<String> {
-    // it listens a moment before it says so
+    // The node starts listening shortly before it logs the code.
     let log = node.wait_for_log(&["give this code:"]).map(|_| node.log())?;
     let code =
         log.split_once("give this code:").and_then(|(_, rest)| rest.split_whitespace().next());
@@ -285,7 +286,7 @@ fn a_fresh_node_is_set_up_in_the_browser() -> Result<()> {
     run(&mut command, "the set-up")
 }
 
-/// A file of scenarios at a node of its own, by the port of the webmail.
+/// Runs a scenario file against the webmail port of a new node.
 fn in_the_webmail(file: &str) -> Result<()> {
     install()?;
     let node = TestNode::start()?;
@@ -394,10 +395,11 @@ fn a_plan_is_made_and_a_message_restored_in_the_browser() -> Result<()> {
 
 #[test]
 fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
-    // where the directory is, there is no registry
+    // The packages are installed first, because the npm registry is unreachable from inside the
+    // lab.
     install()?;
     lab::run(|lab| async move {
-        // the lab's old mail service has the names that the cluster needs
+        // The lab's existing mail service account has the SPNs that the cluster needs.
         let attributes = serde_json::json!({ "servicePrincipalName": null });
         lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
         let node = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;

@@ -1,4 +1,5 @@
-//! Calendars and contacts with the programs that people use, and with one that knows what is wrong with other servers.
+//! Tests CalDAV and CardDAV with real clients, and with caldav-server-tester, which probes for
+//! known server defects.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +16,7 @@ use posthouse_tests::{
 };
 use serde_json::Value;
 
-/// Folder of the programs.
+/// Installs the clients if necessary and returns their directory.
 fn programs() -> PathBuf {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-calendar-programs");
     let output = Command::new(script).output().unwrap();
@@ -23,7 +24,7 @@ fn programs() -> PathBuf {
     String::from_utf8(output.stdout).unwrap().trim().into()
 }
 
-/// Runs one of them with settings of its own, and returns what it prints.
+/// Runs a client with an isolated configuration, and returns its standard output.
 fn run(node: &TestNode, name: &str, arguments: &[&str]) -> String {
     let mut command = Command::new("timeout");
     command.arg("120").arg(programs().join(name)).args(arguments);
@@ -42,7 +43,8 @@ fn url(node: &TestNode) -> String {
     format!("https://localhost:{}/dav/", node.port("https").port())
 }
 
-/// Settings of vdirsyncer: a calendar and an address book, each in a folder of this device.
+/// Writes the vdirsyncer configuration of a device, with local directories for calendars and
+/// address books. Returns its path.
 fn device(node: &TestNode, device: &str) -> String {
     let folder = node.scratch().join(device);
     fs::create_dir_all(&folder).unwrap();
@@ -107,14 +109,14 @@ fn two_devices_keep_the_same_calendar_and_contacts() {
         5,
         "four people and a group"
     );
-    // what one device removes goes from the other
+    // A deletion on one device reaches the other.
     let one = files(&there).remove(0);
     fs::remove_file(there.join(&one)).unwrap();
     sync(&second);
     sync(&first);
     assert_eq!(files(&here).len(), 49);
 
-    // what a person sees
+    // The synced data is checked with end-user clients.
     let config = node.scratch().join("khal");
     let text = format!(
         "[calendars]\n[[work]]\npath = {}\n[locale]\ntimeformat = %H:%M\ndateformat = %Y-%m-%d\n\
@@ -171,7 +173,7 @@ fn what_breaks_other_servers_works_here() {
 fn programs_find_their_way_from_the_top() {
     let node = TestNode::start().unwrap();
     let anna = Dav::new(&node, Vec::new(), "anna").unwrap();
-    // the field takes the place of the one that is made of name and password
+    // An empty header suppresses the one that curl builds from the name and password.
     let nobody = ["Authorization:"];
     for path in ["/.well-known/caldav", "/.well-known/carddav"] {
         for method in ["GET", "PROPFIND"] {
@@ -210,7 +212,7 @@ fn people_meet_and_rooms_answer() {
     anna.wait_for("plan", &["PARTSTAT=ACCEPTED", "room-12@example.test"]).unwrap();
     let invited = bob.wait_for("plan", &["SUMMARY:Planning", "PARTSTAT=NEEDS-ACTION"]).unwrap();
 
-    // Bob declines, and Anna sees it
+    // Bob declines, and Anna sees his reply.
     let answered = invited.lines().map(|line| {
         let is_his = line.starts_with("ATTENDEE") && line.contains("bob@example.test");
         if is_his { line.replace("NEEDS-ACTION", "DECLINED") } else { line.to_owned() }
@@ -223,14 +225,14 @@ fn people_meet_and_rooms_answer() {
         "{told}"
     );
 
-    // the room is taken
+    // The room is already booked.
     let other = guests("").replace("anna@", "chen@").replace("Planning", "Other");
     chen.put("other", &event("other", &other)).unwrap();
     let refused = chen.wait_for("other", &["DECLINED"]).unwrap();
     let room = refused.lines().find(|line| line.contains("room-12@")).unwrap();
     assert!(room.contains("PARTSTAT=DECLINED"), "{refused}");
 
-    // nobody sees what others do, but when they have time
+    // Other users can see free/busy times, but no event details.
     let asked = format!(
         "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:x\r\nDTSTAMP:20260101T000000Z\r\n\
          DTSTART:{date}T000000Z\r\nDTEND:{next}T000000Z\r\nORGANIZER:mailto:chen@example.test\r\n\
@@ -243,7 +245,7 @@ fn people_meet_and_rooms_answer() {
     let strange = anna.event_path("plan");
     assert_eq!(chen.send("GET", &strange, &[], "").unwrap().status, 404);
 
-    // called off: it stays to be seen, and takes no time
+    // A cancelled event stays visible to the attendee, but does not count as busy time.
     let path = anna.event_path("plan");
     assert_eq!(anna.send("DELETE", &path, &[], "").unwrap().status, 204);
     bob.wait_for("plan", &["STATUS:CANCELLED"]).unwrap();

@@ -1,5 +1,5 @@
-//! Certificates that are ordered from an authority (ACME): pebble, the test server of Let's Encrypt, checks every signature and asks
-//! the names itself.
+//! Tests ACME certificate orders against Pebble, the Let's Encrypt test server, which verifies
+//! every signature and validates the challenges itself.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use posthouse_tests::{
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// A process that ends with the test.
+/// A process that is killed when the test ends.
 struct Daemon(Child);
 
 impl Drop for Daemon {
@@ -38,7 +38,8 @@ fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-/// An authority that asks names at `tls_port`; its directory URL.
+/// Starts a CA that validates challenges on `tls_port`. Returns its processes and its directory
+/// URL.
 fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
     let path = |name: &str| folder.join(name).display().to_string();
     let (certificate, key) = (path("ca.pem"), path("ca.key"));
@@ -66,7 +67,7 @@ fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
             &certificate,
         ],
     )?;
-    // names of nodes lead to this machine, lost.example.test to where nobody listens
+    // Node names resolve to this machine, and lost.example.test to an address without a listener.
     let dns = free_dns_address()?;
     let port = format!("--port={}", dns.port());
     let dnsmasq = Command::new("dnsmasq")
@@ -107,7 +108,7 @@ fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
 fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> Result<()> {
     let cluster = TestCluster::start(2)?;
     let folder = tempfile::tempdir()?;
-    // the authority asks one node, whichever of them orders
+    // The CA always validates against node 2, whichever node places the order.
     let asked = cluster.node(2).port("https").port();
     let (_daemons, directory) = authority(folder.path(), asked)?;
     let set = |name: &str, value: &str| cluster.node(1).json(["setting", "set", name, value]);
@@ -129,7 +130,7 @@ fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> R
     })
     .with_context(context)?;
 
-    // other names do not wait until the failure is forgotten
+    // Changing the names starts a new order without waiting for the backoff of the failed one.
     set("tls.acme.names", "mail.example.test, n2.example.test")?;
     wait(PATIENCE, || {
         for number in 1..=2 {
@@ -144,7 +145,7 @@ fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> R
     ensure!(seen["ordered"] == true && seen["orders"]["problem"] == "", "{seen}");
     ensure!(seen["names"] == serde_json::json!(["mail.example.test", "n2.example.test"]), "{seen}");
 
-    // what is ordered is not replaced by hand
+    // An ACME certificate cannot be replaced manually.
     let refused = cluster.node(1).command(["certificate", "reset"])?;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     ensure!(!refused.status.success() && said.contains("tls.acme.agreed"), "{said}");

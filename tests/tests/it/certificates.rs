@@ -1,4 +1,4 @@
-//! Clients trust one authority, or one certificate, whatever node they talk to.
+//! Tests that clients need to trust only one CA or one certificate, whichever node they connect to.
 
 use std::{
     path::Path,
@@ -11,7 +11,7 @@ use posthouse_tests::cluster::{TestCluster, wait};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Runs openssl; what it says goes into the error.
+/// Runs openssl. On failure, the error includes its standard error.
 fn openssl(words: &[&str]) -> Result<Output> {
     let output = Command::new("openssl").args(words).stdin(Stdio::null()).output()?;
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -19,7 +19,7 @@ fn openssl(words: &[&str]) -> Result<Output> {
     Ok(output)
 }
 
-/// A client that trusts only `authority` and asks every node for `host`.
+/// Verifies the certificate of every node for `host`, trusting only `ca_path`.
 fn all_trusted(cluster: &TestCluster, authority: &Path, host: &str) -> Result<()> {
     let authority = authority.to_str().context("a strange path")?;
     for number in 1..=cluster.count() {
@@ -60,7 +60,7 @@ fn all_nodes_show_a_certificate_that_clients_trust_once() -> Result<()> {
     told(&cluster, 2, &["setting", "set", "tls.names", "mail.example.test"])?;
     wait(PATIENCE, || all_trusted(&cluster, &authority, "mail.example.test"))?;
 
-    // one that an administrator gives, here certified by itself
+    // The administrator installs a custom certificate, which is self-signed here.
     let [given, key] = ["given.pem", "key.pem"].map(|name| folder.path().join(name));
     let (certificate, key) = (given.to_str().context("path")?, key.to_str().context("path")?);
     openssl(&[

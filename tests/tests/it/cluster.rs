@@ -1,4 +1,5 @@
-//! Three nodes as one domain: they join by code, any of them serves any user, one dies, lines are cut, mailboxes move.
+//! Tests multi-node clusters: joining by invite code, serving any user from any node, node
+//! failures, partitions and mailbox moves.
 
 use std::{
     fs,
@@ -21,7 +22,7 @@ use posthouse_tests::{
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A setting that the clients of the load do not change.
+/// A setting that the load clients do not change.
 const OTHER: &str = "ldap.time_limit_seconds";
 
 fn imap(cluster: &TestCluster, node: usize, user: &str) -> Imap {
@@ -32,19 +33,19 @@ fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
     cluster.deliver(node, user, id).unwrap()
 }
 
-/// Waits until a user has these messages and no others, as a node shows them.
+/// Waits until a node shows exactly these messages in a user's INBOX.
 fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
     cluster.wait_for_inbox(node, user, ids).unwrap();
 }
 
-/// What the program says when it is told something that it refuses.
+/// Runs a CLI command that must fail, and returns its standard error.
 fn refused(node: &TestNode, words: &[&str]) -> String {
     let output = node.command(words).unwrap();
     assert!(!output.status.success(), "{words:?}: {output:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// What node 1 says about a node.
+/// Returns the status of a node as node 1 reports it.
 fn state(cluster: &TestCluster, number: u64) -> anyhow::Result<serde_json::Value> {
     let status = cluster.status(1)?;
     let nodes = status["nodes"].as_array().context("no nodes")?;
@@ -60,7 +61,7 @@ fn judged(cluster: &TestCluster, load: Load, options: &LoadOptions) -> Verdict {
     verdict
 }
 
-/// Milliseconds from the delivery on one node until IDLE on another one tells of it.
+/// Measures the time from a delivery on one node until IDLE on another node reports it.
 fn wakes(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
     idle.0.send(b"t IDLE\r\n").unwrap();
     while !idle.0.line().unwrap().starts_with('+') {}
@@ -74,11 +75,11 @@ fn wakes(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
     took
 }
 
-/// The longest that a mail program waits for an answer to a change of its mailbox while something happens.
+/// Returns the longest time that an IMAP client waits for a STORE response while `event` runs.
 fn longest_wait(cluster: &TestCluster, user: &str, happens: impl FnOnce()) -> Duration {
     let mut program = imap(cluster, 2, user);
     program.ok("SELECT INBOX").unwrap();
-    // if what happens fails, that is not waited for
+    // The deadline stops the client thread if `event` panics.
     let (done, end) = (AtomicBool::new(false), Instant::now() + PATIENCE * 8);
     std::thread::scope(|scope| {
         let changes = scope.spawn(|| {
@@ -112,7 +113,8 @@ fn any_node_serves_any_user() {
     let mut idle = imap(&cluster, 3, "anna");
     idle.ok("SELECT INBOX").unwrap();
     let mut smtp = Endpoint::of(&cluster, 1).unwrap().smtp(PATIENCE).unwrap();
-    // the machine may be busy with other tests: at the latest when it is quiet, most come at once
+    // Other tests may load the machine, so the measurement is repeated until the median latency is
+    // low.
     let mut round = 0..;
     wait(PATIENCE, || {
         let round = round.next().context("no more rounds")?;
@@ -129,7 +131,8 @@ fn any_node_serves_any_user() {
     });
     assert!(waited < Duration::from_secs(1), "a mailbox stood still for {waited:?} as it moved");
 
-    // what is set on one node holds on all of them, and everybody can sign on to the address book
+    // A setting that is changed on one node applies on all of them, and every node accepts LDAP
+    // binds.
     let web = Endpoint::of(&cluster, 2).unwrap().web(PATIENCE).unwrap();
     wait(PATIENCE, || {
         let (status, text) = web.set(SETTING, 777)?;
@@ -176,7 +179,7 @@ fn a_node_waits_until_it_is_let_in_where_settings_ask_for_it() {
         Ok(waiting)
     })
     .unwrap();
-    // somebody else who has the code gets nothing, and is told whom to look for
+    // A second node with the same code is rejected, and the error names the node that is waiting.
     let second = join("c.example.test").output().unwrap();
     let said = String::from_utf8_lossy(&second.stderr).into_owned();
     assert!(!second.status.success() && said.contains("b.example.test at 127.0.0.1"), "{said}");
@@ -208,7 +211,8 @@ fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
     cluster.stop(1).unwrap();
     let error = join(&mut cluster, altered);
     cluster.restart(1).unwrap();
-    // before anything is sent: the node that invites does not run
+    // The altered code is rejected before anything is sent, because the inviting node was not
+    // running.
     assert!(error.contains("altered"), "{error}");
 
     let revoked = cluster.node(1).json(["cluster", "invite"]).unwrap();
@@ -241,7 +245,7 @@ fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
     .unwrap();
     has(&cluster, 1, "anna", &["before"]);
     assert!(deliver(&cluster, 1, "anna", "later").starts_with("250"));
-    // It comes back with its certificate and its log, and is not let in.
+    // The removed node restarts with its certificate and its log, and is rejected.
     if cluster.node(3).is_running() {
         let _ = cluster.kill(3);
     }
@@ -252,7 +256,7 @@ fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
     has(&cluster, 1, "anna", &["before", "later"]);
 }
 
-/// All files and folders in a folder, itself included.
+/// Returns `folder` and all files and directories under it.
 fn everything_in(folder: &Path) -> Vec<PathBuf> {
     let mut all = vec![folder.to_owned()];
     let mut at = 0;
@@ -267,7 +271,7 @@ fn everything_in(folder: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn what_root_lets_join_belongs_to_whom_the_folder_belongs_to() {
-    /// Whom the service runs as.
+    /// The user and group id of the service.
     const SERVICE: u32 = 64_321;
     assert!(nix::unistd::geteuid().is_root(), "this test needs root to change its user");
     let cluster = TestCluster::start(1).unwrap();
@@ -304,7 +308,8 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
     let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
     let options = ClusterOptions { more_node_toml, ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options).unwrap();
-    // the clients stand for a gateway: what it brings is judged by where that had it from
+    // The clients act as a trusted gateway, so their mail is filtered by the host from which the
+    // gateway received it.
     configure(&cluster, "smtp.trusted_networks", "127.0.0.0/8");
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
@@ -324,7 +329,8 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
     cluster.node(survivor).wait_for_health(&problem, false, &metric(1)).unwrap();
     load.wait_for(100, PATIENCE).unwrap();
 
-    // Cut off: the majority goes on, the minority says plainly that it cannot change settings.
+    // During a partition, the side with quorum keeps working, and the other side reports that
+    // settings are read-only.
     let domain = cluster.wait_for_leader(1, 0, |_| true).unwrap();
     cluster.cut(&[domain]);
     let web = Endpoint::of(&cluster, domain).unwrap().web(PATIENCE).unwrap();
@@ -463,7 +469,7 @@ fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
     let tried = cluster.node(1).json([&order[..], &["--dry-run"]].concat()).unwrap();
     assert_eq!((&tried["messages"], &tried["successor"]["folder"]), (&3.into(), &FOLDER.into()));
     cluster.node(1).json(order).unwrap();
-    // whoever carries it on
+    // The leader of the domain group, which runs the transfer, is killed.
     let leader = cluster.wait_for_leader(1, 0, |_| true).unwrap();
     cluster.kill(leader).unwrap();
     cluster.restart(leader).unwrap();
@@ -491,7 +497,7 @@ fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_
     let mut options = ClusterOptions::nodes(3);
     options.sites = ["berlin", "berlin", "hamburg"].map(str::to_owned).to_vec();
     let cluster = TestCluster::with(options).unwrap();
-    // chen works in Hamburg
+    // Chen's mailbox is stored only in Hamburg.
     let alone = ["store", "set-replicas", "3", "1", "--yes"];
     wait(PATIENCE, || cluster.node(1).json(alone)).unwrap();
     cluster.move_mailbox("chen", 3).unwrap();
@@ -508,7 +514,7 @@ fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_
     has(&cluster, 3, "chen", &["a-before"]);
 
     cluster.cut(&[3]);
-    // in Hamburg: sign-on, own mail, address book
+    // In Hamburg, login and local delivery still work.
     let sent = wait(PATIENCE, || {
         let mut smtp = Endpoint::of(&cluster, 3)?.smtp(PATIENCE)?;
         let reply = smtp.deliver("chen@example.test", &message("b-hamburg"))?;
@@ -517,7 +523,7 @@ fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_
     });
     sent.unwrap();
     has(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
-    // in Berlin, and from one to the other
+    // Mail is accepted within Berlin and in both directions between the sites.
     for (node, user, id) in
         [(1, "anna", "c-berlin"), (2, "chen", "d-to-hamburg"), (3, "anna", "e-to-berlin")]
     {
@@ -533,7 +539,7 @@ fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_
     cluster.heal().unwrap();
     has(&cluster, 1, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
     has(&cluster, 3, "anna", &["c-berlin", "e-to-berlin"]);
-    // and not once more
+    // No message is delivered a second time.
     std::thread::sleep(Duration::from_secs(1));
     has(&cluster, 3, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
     has(&cluster, 1, "anna", &["c-berlin", "e-to-berlin"]);
@@ -575,7 +581,7 @@ fn guesses_at_three_nodes_lock_an_account_like_guesses_at_one() {
         (1..=3).map(|number| sign_on(number, password).is_ok()).collect()
     };
     assert_eq!(all(PASSWORD), [true; 3]);
-    // five at each, of ten that are allowed
+    // Each node sees five failures, and the limit is ten.
     for _ in 0..5 {
         assert_eq!(all("wrong"), [false; 3]);
     }
@@ -602,7 +608,7 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
     };
     let set = |name: &str, value: &str| {
         told(1, &["setting", "set", name, value]);
-        // a node has all that came before its own change
+        // After a node has applied its own change, it has also applied all earlier ones.
         told(2, &["setting", "set", name, value]);
     };
     set("smtp.trusted_networks", "127.0.0.0/8");
@@ -639,7 +645,8 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
         assert_eq!(shown["rules"]["away"]["enabled"], enabled, "{shown}");
     }
 
-    // two nodes give no more than one, and lock together. A new day may begin meanwhile, once.
+    // The daily limit and the lockout apply across both nodes. The result is only checked if the
+    // day did not change during the test.
     set("smtp.outside_recipients_daily", "2");
     let sent = std::cell::Cell::new(0);
     let send = |number: usize| {
@@ -655,7 +662,7 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
             let reply = smtp.command(line).unwrap();
             assert!(reply.starts_with(['2', '3']), "{reply}");
         }
-        // the same message would count once
+        // Each message is different, because identical messages would count only once.
         let body = sent.replace(sent.get() + 1);
         smtp.command(&format!("Subject: x\r\n\r\n{body}\r\n.")).unwrap()[..3].to_owned()
     };

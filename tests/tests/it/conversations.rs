@@ -1,21 +1,22 @@
-//! What Apple's programs, DAVx5 and Thunderbird ask, from finding the server to the second sync, played against a node. Of the files in
-//! `data/conversations` Thunderbird's is recorded; the others are written from public descriptions. Their lines:
+//! Replays the DAV requests of Apple's clients, DAVx5 and Thunderbird against a node, from
+//! discovery to the second sync. The scripts are in `data/conversations`. Thunderbird's is
+//! recorded, and the others are written from public descriptions. A script consists of these lines:
 //!
-//! | line | means |
+//! | line | meaning |
 //! | --- | --- |
-//! | `as NAME` | from here on requests have this login name; `as nobody`: none |
-//! | `> METHOD PATH`, `> Header: value`, `\| line of the body` | a request |
-//! | `< STATUS` | sends it, and wants this status |
-//! | `has TEXT`, `lacks TEXT` | of the answer, without prefixes of elements and without properties that are not there |
-//! | `at PATH` | from here on only what the answer says of this resource counts |
-//! | `keep NAME BEFORE…AFTER` | what stands between the two is `{NAME}` from here on |
+//! | `as NAME` | Later requests use this login name. `as nobody` sends none. |
+//! | `> METHOD PATH`, `> Header: value`, `\| line of the body` | Builds a request. |
+//! | `< STATUS` | Sends the request and expects this status. |
+//! | `has TEXT`, `lacks TEXT` | Checks the response, without namespace prefixes and missing properties. |
+//! | `at PATH` | Restricts later checks to the response for this resource. |
+//! | `keep NAME BEFORE…AFTER` | Stores the text between the two strings as `{NAME}`. |
 
 use std::{collections::BTreeMap, fs};
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{dav::Dav, node::TestNode};
 
-/// An answer as the files speak of it.
+/// Normalises a response to the form that the scripts match against.
 fn plain(head: &str, body: &str) -> String {
     let mut text = String::new();
     for piece in body.split_inclusive('>') {
@@ -50,7 +51,7 @@ struct Conversation {
     request: Vec<String>,
     body: String,
     answer: String,
-    /// The part of it that is looked at.
+    /// The part of the response that checks apply to.
     part: String,
 }
 

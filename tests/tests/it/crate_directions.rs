@@ -1,11 +1,10 @@
-//! Who may use whom, top to bottom only.
+//! Checks that crates depend only on crates in lower layers.
 
 use std::collections::BTreeMap;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
 
-/// Rungs of the ladder, top first. A crate may use what stands on a lower rung; what stands on the same rung only
-/// where it says so here.
+/// The layers, from top to bottom. A crate may only depend on crates in a lower layer.
 const RUNGS: &[&[&str]] = &[
     &["posthouse-tests", "posthouse-features"],
     &["posthouse"],
@@ -30,14 +29,15 @@ const RUNGS: &[&[&str]] = &[
     &["posthouse-cluster", "posthouse-mime", "posthouse-remote-storage"],
 ];
 
-/// Lower than the rungs say, on purpose: a store knows nothing of the directory.
+/// Dependencies that the layers would allow but that are deliberately forbidden: the store must not
+/// depend on the directory.
 const FORBIDDEN: &[(&str, &str)] = &[("posthouse-store", "posthouse-directory")];
 
 fn rung(name: &str) -> Option<usize> {
     RUNGS.iter().position(|rung| rung.contains(&name))
 }
 
-/// What breaks the rule among these (user, used) pairs.
+/// Returns the (dependent, dependency) pairs that violate the rules.
 fn violations<'a>(uses: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     uses.filter(|(user, used)| {
         let downward = matches!((rung(user), rung(used)), (Some(from), Some(to)) if from < to);

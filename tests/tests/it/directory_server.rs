@@ -1,6 +1,7 @@
-//! 389 Directory Server as it comes: 6,500 people, its own access rules, by which users see less of themselves than others see of them.
+//! Tests sync from 389 Directory Server with 6,500 users and its default access rules, under which
+//! users can read less of their own entries than others can.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use posthouse_tests::{
     node::{NodeOptions, TestNode, USERS},
 };
 
-/// Thousands of accounts are made then, by a program that nobody optimised, beside other tests.
+/// The initial sync creates thousands of accounts, in an unoptimised build and alongside other
+/// tests.
 const FIRST_READING: Duration = Duration::from_secs(180);
 
 fn node(lab: &DsLab) -> Result<TestNode> {
@@ -27,13 +29,13 @@ fn node(lab: &DsLab) -> Result<TestNode> {
     TestNode::with(NodeOptions { more_answers, ..NodeOptions::default() })
 }
 
-/// How many users of the directory are here.
+/// Returns the number of users that have been mapped from the directory.
 fn mapped(node: &TestNode) -> Result<usize> {
     let total = node.json(["user", "list", "--limit", "1"])?["total"].as_u64().unwrap_or_default();
     Ok(usize::try_from(total)?.saturating_sub(USERS.len()))
 }
 
-/// Reads as another account of the directory; what an administrator is told.
+/// Switches the source to another bind account, runs a sync and returns its output.
 fn read_as(node: &TestNode, lab: &DsLab, name: &str) -> Result<String> {
     let file = node.scratch().join("password");
     std::fs::write(&file, &lab.reader_password)?;
@@ -64,7 +66,8 @@ fn six_thousand_people_are_mapped_and_sign_on_whoever_reads_the_directory() {
             wrong.unless(refused.as_deref() == Some(code), || format!("{name}: {refused:?}"));
         }
 
-        // What an upgrade of the server advises: everybody gets a second key. Somebody new has it from the beginning.
+        // As recommended after a server upgrade, every entry gets entryUUID as a second key. A new
+        // user has it from the start.
         lab.modify(&format!(
             "dn: cn=keys,cn=entryuuid task,cn=tasks,cn=config\nchangetype: add\nobjectClass: top\n\
              objectClass: extensibleObject\ncn: keys\nbasedn: {0}\nfilter: (objectClass=posixAccount)\n\n\
@@ -84,7 +87,8 @@ fn six_thousand_people_are_mapped_and_sign_on_whoever_reads_the_directory() {
             good(name, "after the next reading", &mut wrong)?;
         }
 
-        // Ordinary accounts for reading see one key only. The first was set up by half.
+        // Ordinary bind accounts can see only one of the keys. The first account is incompletely
+        // configured.
         let said = read_as(&node, &lab, "half-read")?;
         wrong.unless(said.contains("nsLookThroughLimit"), || {
             format!("the limit has no name: {said}")

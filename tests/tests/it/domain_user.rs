@@ -1,5 +1,5 @@
-//! The main job: a user of a real Active Directory signs on to a whole node with a ticket or a password, gets
-//! mail, sends mail, and finds colleagues, with clients as they are in use.
+//! Tests the main use case with real clients: a user of a real Active Directory logs in to a node
+//! with a ticket or a password, receives and sends mail, and looks up colleagues.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,8 @@ use tokio::process::Command;
 
 const HOST: &str = "mail.example.test";
 
-/// A node on the well-known ports of the lab's mail host, with the lab's directory mapped and its keytab in use.
+/// Starts a node on the well-known ports of the lab's mail host. It maps the lab's directory and
+/// uses its keytab.
 fn node(lab: &AdLab, options: NodeOptions) -> Result<TestNode> {
     let more_answers = lab.answers();
     TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..options })
@@ -51,7 +52,7 @@ fn a_domain_user_with_a_ticket_has_mail_sign_on_and_the_address_book() {
     });
 }
 
-/// The newest explanation for a user, as the administrator sees it.
+/// Returns the latest output of `auth explain` for a user.
 async fn explanation(node: &TestNode, name: &str) -> Result<String> {
     let look = async || {
         let output = node.command(["auth", "explain", name, "--limit", "1"]).ok()?;
@@ -164,13 +165,13 @@ async fn kinit(lab: &AdLab, arguments: &[&str], owner: &str) -> Result<String> {
     Ok(ccache)
 }
 
-/// Creates a folder in the user's mailbox by which [`imap_owner`] recognizes it.
+/// Creates a folder in the user's mailbox by which [`imap_owner`] recognises it.
 fn mark_mailbox(node: &TestNode, name: &str) -> Result<()> {
     let signed_in = signs_on(node, &format!("EXAMPLE\\{name}"), &password_of(name))?;
     signed_in.map_err(anyhow::Error::msg)?.ok(&format!("CREATE owner-{name}")).map(drop)
 }
 
-/// Authenticates to IMAP with a ticket. Returns the mark of the mailbox, or the code of the refusal.
+/// Authenticates to IMAP with a ticket. Returns the marker of the mailbox, or the failure code.
 async fn imap_owner(lab: &AdLab, node: &TestNode, ccache: &str, sasl: &str) -> Result<String> {
     let arguments: &[&str] = match sasl {
         "GSSAPI" => &["krb5", "imap@mail.example.test", "--sasl", ""],
@@ -201,7 +202,7 @@ async fn imap_owner(lab: &AdLab, node: &TestNode, ccache: &str, sasl: &str) -> R
     Ok(rest.chars().take_while(char::is_ascii_alphanumeric).collect())
 }
 
-/// Authenticates with HTTP Negotiate. Returns the user's address, or the code of the refusal.
+/// Authenticates with HTTP Negotiate. Returns the user's address, or the failure code.
 async fn web_user(node: &TestNode, ccache: &str) -> Result<String> {
     let mut curl = Command::new("curl");
     curl.env("KRB5CCNAME", ccache).args(["-sS", "--negotiate", "-u", ":", "--cacert"]);

@@ -1,7 +1,7 @@
-//! A company that had Exchange for ten years: its domain as that left it, mapped with the group that gives people mail as the filter.
-//! `tests/lab/ad-exchange.py` says what there is.
+//! Tests a domain in which Exchange was used for ten years. The source filters on the group whose
+//! members have mail. `tests/lab/ad-exchange.py` describes the contents.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::{
     process::Stdio,
@@ -34,7 +34,8 @@ fn node(lab: &AdLab) -> Result<TestNode> {
 
 fn mail(node: &TestNode) -> Result<Wrong> {
     let mut wrong = Wrong::default();
-    // The login name of one is the address of another, who was made later or earlier.
+    // One user's login name is the address of another user, who was created either earlier or
+    // later.
     for (address, whose) in [
         ("mueller", "mueller"),
         ("hans.mueller", "hans.mueller"),
@@ -46,7 +47,7 @@ fn mail(node: &TestNode) -> Result<Wrong> {
         ("hilda", "hilda"),
         ("info", "info"),
         ("accounts", "accounts"),
-        // Forwarded with a copy, and without.
+        // These users forward their mail, with and without a local copy.
         ("cora", "cora hans.mueller"),
         ("otto", "otto@elsewhere.test otto"),
         ("arno", "piet@partner.test"),
@@ -75,7 +76,7 @@ fn mail(node: &TestNode) -> Result<Wrong> {
     Ok(wrong)
 }
 
-/// Lists that only some may write to; and a mailbox of a size of its own.
+/// Checks distribution lists with sender restrictions, and a mailbox with an individual quota.
 fn limits(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
     let mut wrong = Wrong::default();
     for (name, from, to, reply) in [
@@ -105,20 +106,22 @@ fn sign_on(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
         let refused = try_with(name, name)?;
         wrong.unless(refused.is_none(), || format!("{name} cannot sign on: {refused:?}"));
     }
-    // The controller takes that password for schmidt@ad.example.test: it is the principal name of schmidt2.
+    // The controller accepts this password for schmidt@ad.example.test, because that is the UPN of
+    // schmidt2.
     let refused = try_with("schmidt", "schmidt2")?;
     wrong.unless(refused.is_some(), || "schmidt2 is in the mailbox of schmidt".to_owned());
     for name in ["info", "accounts"] {
         wrong.unless(try_with(name, name)?.is_some(), || format!("{name} signs on"));
     }
-    // Who opens a shared mailbox enters it behind the own name.
+    // A user opens a shared mailbox by appending its name to the login name.
     for (name, mailbox, may) in
         [("mueller", "info", true), ("weber", "accounts", true), ("weber", "info", false)]
     {
         let refused = try_with(&format!("{name}\\{mailbox}"), name)?;
         wrong.unless(refused.is_none() == may, || format!("{name} opens {mailbox}: {refused:?}"));
     }
-    // No password will do for a member of Protected Users, but that is not what is wrong.
+    // Password login always fails for a member of Protected Users, but the reported cause must not
+    // be a wrong password.
     let refused = try_with("protected", "protected")?;
     let named = refused.as_deref().is_some_and(|code| code != "wrong-password");
     wrong.unless(named, || format!("a member of Protected Users: {refused:?}"));
@@ -161,7 +164,7 @@ async fn changes(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
     lab.admin(&[
         AdminOp::AddMembers { group: group.clone(), members: newcomer },
         AdminOp::RemoveMembers { group: group.clone(), members: leaver.clone() },
-        // Somebody else leads now.
+        // The address lead@ moves to another user.
         AdminOp::Modify {
             name: "weber".into(),
             attributes: addresses(&["SMTP:karl.weber@example.test"]),
@@ -184,7 +187,8 @@ async fn changes(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
     Ok(wrong)
 }
 
-/// A controller whose certificate is signed with SHA-1, which Windows takes and we do not.
+/// Checks the error for a controller certificate signed with SHA-1, which Windows accepts and
+/// Posthouse rejects.
 async fn old_authority(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
     let mut wrong = Wrong::default();
     let tls = |name: &str| lab.folder.join("tls").join(name).display().to_string();

@@ -1,5 +1,6 @@
-//! Why a sign-on fails, as an administrator reads it: causes of the guide's table that a real domain controller and real
-//! tickets can bring about, each with its code, its sentence and its remedy. Prints the table.
+//! Tests the explanations of login failures that an administrator sees. It provokes each cause in
+//! the guide's table that a real domain controller and real tickets can produce, checks its code,
+//! finding and remedy, and prints the table.
 
 use std::net::IpAddr;
 
@@ -16,16 +17,16 @@ use tokio::process::Command;
 
 const OURS: &str = "imap@mail.example.test";
 
-/// What was tried, and the code that the newest failure has.
+/// The attempts so far, each with its failure code and remedy.
 #[derive(Default)]
 struct Table {
     rows: Vec<(String, String, String)>,
-    /// Failures that were kept when the last row was written.
+    /// The number of recorded failures when the last row was added.
     seen: usize,
 }
 
 impl Table {
-    /// The newest failure must have this code, a finding and a remedy.
+    /// Checks that the latest failure has this code, a finding and a remedy.
     fn expect(&mut self, site: &Site, what: &str, code: &str) -> Result<()> {
         let all = site.auth.failures(None, usize::MAX);
         ensure!(all.len() > self.seen, "{what}: nothing new is kept");
@@ -51,7 +52,7 @@ impl Table {
     }
 }
 
-/// A keytab of one entry (MIT's format, version 2).
+/// Builds a keytab with one entry (MIT format, version 2).
 fn keytab(principal: &str, kvno: u8, etype: u16, key: &[u8]) -> Vec<u8> {
     let (name, realm) = principal.split_once('@').unwrap();
     let parts: Vec<_> = name.split('/').collect();
@@ -101,7 +102,7 @@ async fn passwords(site: &mut Site, lab: &AdLab, table: &mut Table) -> Result<()
         ("a password to be changed", "mustchange", "@mustchange", "password-expired"),
         ("an account locked in the directory", "locked", "@locked", "locked-out"),
     ] {
-        // behind @ stands whose password it is
+        // `@name` stands for the password of that account.
         let own = password.strip_prefix('@').map(|whose| lab.account(whose).password.clone());
         let got = site.password(name, own.as_deref().unwrap_or(password)).await;
         ensure!(got.is_err(), "{what} was accepted");
@@ -178,7 +179,8 @@ async fn tickets(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> R
     table.expect(site, "a client whose clock is 10 minutes ahead", "clock-skew")
 }
 
-/// The names of the service move to another account, which has a key of the same version, and later only one of RC4.
+/// Moves the service's SPN to another account, which first has a key of the same version and later
+/// only an RC4 key.
 async fn names_elsewhere(site: &Site, lab: &AdLab, table: &mut Table) -> Result<()> {
     let modify = |name: &str, attributes| AdminOp::Modify { name: name.into(), attributes };
     let (ours, other) = ("posthouse-mail", "other-service");
@@ -197,7 +199,7 @@ async fn names_elsewhere(site: &Site, lab: &AdLab, table: &mut Table) -> Result<
     ticket(site, python(lab, &ccache), OURS, origin(Service::Imap)).await?;
     table.expect(site, "an account that has RC4 only", "weak-encryption")?;
 
-    // No account has the name: the client gets no ticket, and falls back on what it has.
+    // If no account has the SPN, the client gets no ticket and falls back to NTLM.
     lab.admin(&[modify(other, json!({ "servicePrincipalName": null }))]).await?;
     let mut kvno = lab.exec("mail", "kvno");
     let asked = kvno.arg("imap/mail.example.test").env("KRB5CCNAME", lab.kinit("alice").await?);
@@ -214,7 +216,7 @@ fn every_cause_is_told_by_its_code_with_what_to_do() {
     lab::run(|lab| async move {
         let mut site = site(&lab).await?;
         let mut table = Table::default();
-        // what was proven before would do while the controllers are away
+        // A cached password would allow logins while the controllers are unreachable.
         site.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
         passwords(&mut site, &lab, &mut table).await?;
         let ccache = lab.kinit("alice").await?;

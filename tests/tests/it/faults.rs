@@ -1,4 +1,5 @@
-//! Clients that keep a ledger while nodes are being broken, and the judgement on it: the short version of `make faults`.
+//! The short version of `make faults`: clients record a history while faults are injected, and the
+//! history is checked.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use posthouse_tests::{
     nemesis::{disk::Disk, moved_clock},
 };
 
-/// Ends the clients and judges what they did and saw; nothing may be wrong.
+/// Stops the clients and asserts that their history has no violations.
 fn judged(cluster: &TestCluster, load: Load, options: &LoadOptions) -> Verdict {
     let history = load.finish();
     cluster.wait_until_whole().unwrap();
@@ -70,7 +71,7 @@ fn a_wall_clock_that_jumps_costs_nothing_that_was_acknowledged() {
     let cluster = TestCluster::with(options).unwrap();
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
-    // the home of the mailboxes leads them, and its clock jumps
+    // The clock that jumps is that of the mailboxes' home node, which leads their store.
     for offset in ["+1h", "-1h", "+1y", "+0"] {
         load.wait_for(60, PATIENCE).unwrap();
         std::fs::write(&file, offset).unwrap();
@@ -89,7 +90,7 @@ fn a_store_whose_leader_has_no_room_is_led_elsewhere_until_there_is_room_again()
     options.data = vec![disk.path().join("data")];
     let cluster = TestCluster::with(options).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
-    // less than a store needs to take anything
+    // This leaves less free space than a store needs to accept writes.
     disk.fill_but(8).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader != 1).unwrap();
     for node in 1..=3 {

@@ -1,4 +1,4 @@
-//! Real mail programs against a real node: mbsync, mutt, neomutt, curl, Python's imaplib.
+//! Tests a real node with real IMAP clients: mbsync, mutt, neomutt, curl and Python's imaplib.
 
 use std::{
     collections::BTreeMap,
@@ -11,16 +11,16 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::node::{PASSWORD, TestNode};
 
-/// Messages that mbsync carries there and back.
+/// The number of messages that mbsync uploads and downloads.
 const MESSAGES: usize = 10_000;
-/// No program takes longer.
+/// The time limit for each client process.
 const PATIENCE: &str = "240";
 
 fn clients() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients")
 }
 
-/// Runs a program; it is ended when it takes too long.
+/// Runs a program with a time limit, and returns an error if it fails.
 fn run(program: &str, arguments: &[&str]) -> Result<Output> {
     let output = Command::new("timeout")
         .arg(PATIENCE)
@@ -40,7 +40,7 @@ fn run(program: &str, arguments: &[&str]) -> Result<Output> {
     Ok(output)
 }
 
-/// A message of a few lines; every one is different.
+/// Builds a short message that is unique to `number`.
 fn message(number: usize) -> String {
     let body = format!("line of {number}\n").repeat(number % 4);
     format!(
@@ -49,7 +49,8 @@ fn message(number: usize) -> String {
     )
 }
 
-/// Maildir flags (D draft, F flagged, R answered, S seen), in order, all combinations.
+/// Returns sorted Maildir flags (D draft, F flagged, R answered, S seen). Successive numbers cycle
+/// through all combinations.
 fn flags(number: usize) -> String {
     let flags = "DFRS".chars().enumerate().filter(|(bit, _)| number >> bit & 1 == 1);
     flags.map(|(_, flag)| flag).collect()
@@ -66,7 +67,8 @@ fn fill(maildir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Flags and bytes of all messages by Message-ID; mbsync's own header field left out.
+/// Returns the flags and text of all messages by Message-ID, without the X-TUID header that mbsync
+/// adds.
 fn contents(maildir: &Path) -> Result<BTreeMap<String, (String, String)>> {
     let mut all = BTreeMap::new();
     for folder in ["cur", "new"] {
@@ -96,7 +98,7 @@ fn mbsync(node: &TestNode, side: &str) -> Result<PathBuf> {
          MaildirStore near\nPath {}/\nInbox {}\n\nChannel all\nFar :far:\nNear :near:\n\
          Patterns INBOX\nCreate Both\nExpunge None\nSync All\nSyncState *\nCopyArrivalDate yes\n",
         node.port("imaps").port(),
-        // the node's own certificate: its name is not that of the loopback address
+        // The node's own certificate is pinned, because it is not valid for the loopback address.
         node.data().join("tls/cert.pem").display(),
         folder.display(),
         inbox.display(),
@@ -122,7 +124,7 @@ fn mbsync_carries_ten_thousand_messages_there_and_back_with_exact_bytes_and_flag
         let expected = (flags(number), message(number));
         ensure!(got.get(&id) == Some(&expected), "{id}: {:?} for {expected:?}", got.get(&id));
     }
-    // and a change of flags on one side arrives on the other
+    // A flag change on one side reaches the other.
     let changed = fs::read_dir(first.join("cur"))?
         .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
         .find(|name| name.starts_with("1790000000.16.host"))
@@ -148,7 +150,7 @@ fn python_imaplib_works_through_a_day() -> Result<()> {
     Ok(())
 }
 
-/// Puts messages into a folder by curl, which is a client too.
+/// Appends messages to a folder with curl.
 fn append(node: &TestNode, folder: &str, count: usize) -> Result<()> {
     let url = format!("imaps://127.0.0.1:{}/{folder}", node.port("imaps").port());
     let user = format!("anna:{PASSWORD}");
@@ -183,7 +185,7 @@ fn curl_appends_lists_searches_and_fetches() -> Result<()> {
     Ok(())
 }
 
-/// Opens the folder in a terminal program and has it pipe every message into a file.
+/// Opens the folder in a terminal client and makes it pipe every message into a file.
 fn read_with(program: &str) -> Result<()> {
     let node = TestNode::start()?;
     append(&node, "Archive", 20)?;
@@ -199,7 +201,7 @@ fn read_with(program: &str) -> Result<()> {
         out.display(),
     );
     fs::write(&rc, text)?;
-    // a terminal, because these programs insist on one
+    // These clients require a terminal, so they run in a pty.
     let spawn = format!("import pty; pty.spawn(['{program}', '-F', '{}'])", rc.display());
     run("python3", &["-c", &spawn])?;
     let deadline = Instant::now() + Duration::from_secs(10);
@@ -225,7 +227,7 @@ fn neomutt_reads_every_message() -> Result<()> {
     read_with("neomutt")
 }
 
-/// These programs take the strongest mechanism that they see and try no other one.
+/// These clients choose the strongest offered mechanism and never fall back to another.
 #[test]
 fn terminal_programs_sign_on_by_scram_and_send() -> Result<()> {
     let node = TestNode::start()?;

@@ -1,4 +1,5 @@
-//! Users from a table, templates, the mapping of a source, and whatever else is changed by the command line of a running node.
+//! Tests the CLI of a running node: user import from CSV, templates, source mappings and other
+//! changes to directory objects.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +81,7 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
     let members = node.json(["group", "show", "sales"])?["members"].as_array().unwrap().len();
     assert_eq!(members, 2);
 
-    // Passwords for those who have none go into a file, which is never overwritten.
+    // Generated passwords for users without one are written to a file, which is never overwritten.
     let more = file("more.csv", b"Name;Password\nemil;\nfritz;a good Passphrase 26\n");
     let passwords = node.scratch().join("passwords.csv").display().to_string();
     let rows = node.json(["user", "import", &more, "--passwords", &passwords])?;
@@ -90,7 +91,7 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
     assert_eq!(node.json(["user", "show", "emil"])?["has_password"], true);
     ensure!(!node.command(["user", "import", &more, "--passwords", &passwords])?.status.success());
 
-    // What is given goes before the template.
+    // Explicit values take precedence over the template.
     node.json(["user", "add", "dora", "--template", "sales", "--generate-password"])?;
     assert_eq!(node.json(["user", "show", "dora"])?["quota_bytes"], 5_000_000);
     node.json(["template", "remove", "sales"])?;
@@ -133,8 +134,8 @@ fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> 
     let members = node.json(["group", "show", "staff"])?["members"].as_array().unwrap().len();
     assert_eq!(members, 2);
 
-    // Rooms come from a source; who looks after them is decided here.
-    // A sync can start before the mapping is set, so the source has no users from here on.
+    // Rooms come from a source, but their managers are set locally. A sync can start before the
+    // mapping is set, so the source has no users from here on.
     fake.with(|state| drop(state.entries.drain(..2)));
     node.json(["source", "add", &old])?;
     let filters = r#"{ "filters": { "resources": "(objectClass=room)", "users": "" } }"#;
@@ -148,7 +149,7 @@ fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> 
     assert_eq!(managers(node.json(["resource", "managers", "room12", "dora", "staff"])?), want);
     node.json(["source", "sync", "old"])?;
     assert_eq!(managers(node.json(["resource", "show", "room12"])?), want);
-    // others are made here
+    // Rooms can also be created locally.
     let made = node.json([
         "resource",
         "add",
@@ -244,7 +245,8 @@ fn several_users_are_changed_by_one_command_that_names_who_was_not() -> Result<(
     Ok(())
 }
 
-/// What the pages can do with contacts, groups, aliases, domains, rules and sources, by command.
+/// The CLI can make the same changes as the web UI to contacts, groups, aliases, domains, rules and
+/// sources.
 #[test]
 fn fields_of_everything_are_changed_by_command_and_unknown_ones_refused() -> Result<()> {
     let node = TestNode::start()?;

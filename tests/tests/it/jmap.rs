@@ -1,4 +1,4 @@
-//! JMAP as programs of others speak it: `jmap-client` and `jmapc`, against real nodes.
+//! Tests JMAP on real nodes with the third-party clients `jmap-client` and `jmapc`.
 
 use std::time::Duration;
 
@@ -24,10 +24,10 @@ async fn sign_on(node: &TestNode, user: &str) -> Result<Client> {
     let url = format!("https://localhost:{}", node.port("https").port());
     let builder = || {
         let credentials = Credentials::basic(&format!("{user}@example.test"), PASSWORD);
-        // it cannot be told of an authority
+        // The client cannot be configured with a custom CA.
         Client::new().credentials(credentials).accept_invalid_certs(true).timeout(PATIENCE)
     };
-    // a new cluster agrees on its level and makes the mailboxes in a moment
+    // A new cluster needs a moment to agree on its level and create the mailboxes.
     wait_for("signing on", async || {
         let client = builder().connect(&url).await.inspect_err(|error| println!("{error}")).ok()?;
         folder(&client, Role::Inbox)
@@ -61,7 +61,7 @@ async fn listen(
     Ok(client.event_source(None::<Vec<_>>, false, Some(30), None).await?)
 }
 
-/// Waits for news of a delivery, and says which emails are new since a state.
+/// Waits for an EmailDelivery push event, and returns the emails created since the state `since`.
 async fn arrived(
     client: &Client,
     news: &mut (impl Stream<Item = jmap_client::Result<PushNotification>> + Unpin),
@@ -98,7 +98,7 @@ async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
     let draft =
         anna.email_import(message.into(), [&drafts], Some(["$draft"]), None).await?.take_id();
     let mut request = anna.build();
-    // it forgets to say so for identities
+    // The client omits this capability for Identity requests.
     request.add_capability(jmap_client::URI::Submission);
     request.get_identity();
     let identity = request.send_get_identity().await?.pop().context("an identity")?.take_id();
@@ -164,7 +164,7 @@ async fn any_node_answers_and_ids_and_states_outlive_the_leader() -> Result<()> 
             (&ids, &before)
         );
     }
-    // too large to travel in the log
+    // This blob is too large to be stored inline in the Raft log.
     let bytes = vec![7; 2_000_000];
     let blob = second.upload(None, bytes.clone(), None).await?;
     first.email_set_mailboxes(&ids[0], [&archive]).await?;
@@ -183,7 +183,7 @@ async fn any_node_answers_and_ids_and_states_outlive_the_leader() -> Result<()> 
     }
     ensure!(third.download(blob.blob_id()).await? == bytes, "other bytes came back");
     ensure!(cluster.deliver(2, "anna", "two@remote.example")?.starts_with("250"));
-    // the move is news of a delivery too
+    // The move also triggers an EmailDelivery event.
     let mut new = Vec::new();
     while new.is_empty() {
         new = arrived(third, &mut news, &moved).await?;

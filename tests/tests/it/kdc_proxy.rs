@@ -1,4 +1,5 @@
-//! The KDC proxy: a computer that reaches no controller gets tickets and changes its password over HTTPS, with MIT Kerberos as client.
+//! Tests the KDC proxy with MIT Kerberos: a client that cannot reach a domain controller obtains
+//! tickets and changes its password over HTTPS.
 
 use std::{fs, process::Stdio, time::Duration};
 
@@ -26,7 +27,7 @@ fn node(lab: &AdLab) -> Result<TestNode> {
     TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() })
 }
 
-/// A computer whose only way to a controller is the proxy.
+/// A Kerberos client that can reach a domain controller only through the proxy.
 struct Outside {
     config: String,
     ccache: String,
@@ -64,7 +65,7 @@ impl Outside {
     }
 }
 
-/// What HTTP answers to bytes that a client sent.
+/// Posts `bytes` to the proxy and returns the HTTP status.
 async fn posted(node: &TestNode, file: &str, bytes: &[u8]) -> Result<String> {
     let path = node.scratch().join(file);
     fs::write(&path, bytes)?;
@@ -104,7 +105,7 @@ fn a_computer_outside_gets_tickets_through_the_proxy_and_nothing_else_passes() {
         let (good, text) = outside.kinit("alice", "wrong").await?;
         ensure!(!good && text.contains("ncorrect"), "{text}");
 
-        // the change of a password goes to another port of the controller
+        // A password change goes to a different port on the controller.
         let (old, new) = (&lab.account("bob").password, "Changed-Outside-2026");
         let words = format!("{old}\n{new}\n{new}\n");
         let name = format!("bob@{}", outside.realm);

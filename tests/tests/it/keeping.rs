@@ -1,4 +1,4 @@
-//! Mailboxes of removed users and clean-out by age, by the command line.
+//! Tests the retained mailboxes of removed users and retention policies through the CLI.
 
 use std::fs;
 
@@ -14,7 +14,7 @@ fn json(node: &TestNode, line: &str) -> Value {
     node.json(line.split(' ')).unwrap_or_else(|error| panic!("{error:#}\n{}", node.log()))
 }
 
-/// What the program prints, and whether it did it.
+/// Runs a CLI command, and returns whether it succeeded and its output.
 fn said(node: &TestNode, line: &str) -> (bool, String) {
     let output = node.command(line.split(' ')).unwrap();
     let text = [output.stdout, output.stderr].concat();
@@ -31,7 +31,7 @@ fn imap(node: &TestNode, user: &str, password: &str) -> Imap {
     Imap::sign_on(node.port("imaps"), &node.ca(), user, password).unwrap()
 }
 
-/// Waits until exactly these are kept.
+/// Waits until exactly these mailboxes are retained, and returns the list.
 fn kept(node: &TestNode, expected: &[&str]) -> Value {
     wait(PATIENCE, || {
         let list = node.json(["kept", "list"])?["items"].take();

@@ -1,4 +1,5 @@
-//! Sign-on with a real domain controller: tickets, passwords, and why they are refused.
+//! Tests authentication against a real domain controller: tickets, passwords and the reasons for
+//! failures.
 
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -158,7 +159,7 @@ fn a_skewed_clock_a_replay_and_foreign_channel_bindings_are_refused() {
         site.map(&lab, "alice").await?;
         let ccache = lab.kinit("alice").await?;
         let arguments = ["spnego", "imap@mail.example.test"];
-        // A first, good sign-on also puts the service ticket into the cache.
+        // The first successful login also caches the service ticket.
         let mut client = Client::start(python(&lab, &ccache), &arguments)?;
         let token = client.hear().await?;
         let mut first = site.auth.start("GSS-SPNEGO", origin(Service::Imap))?;
@@ -195,7 +196,8 @@ fn a_skewed_clock_a_replay_and_foreign_channel_bindings_are_refused() {
     });
 }
 
-/// Name to type, whose password, how it ends by LDAP bind and by Kerberos.
+/// Each case is the login name, the account whose password is used, and the expected results with
+/// an LDAP bind and with Kerberos.
 const PASSWORDS: &[(&str, &str, &str, &str)] = &[
     ("alice", "alice", "ok", "ok"),
     ("ALICE@example.test", "alice", "ok", "ok"),
@@ -222,7 +224,7 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
         for name in &names {
             site.map(&lab, name).await?;
         }
-        // Three failures lock this one in the directory.
+        // Three failures lock this account in the directory.
         for _ in 0..3 {
             let _ = site.password("locked", "wrong").await;
         }
@@ -236,7 +238,8 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
                 assert_eq!(label, *expected, "{name}, by Kerberos: {by_kerberos}: {got:?}");
             }
         }
-        // The controller calls the right password wrong; what it says of the account tells why.
+        // The controller rejects the correct password, and the account's attributes reveal the
+        // reason.
         let reader = lab.account("posthouse-read").password.clone();
         let sealed = site.auth.seal(SourceSpec::SECRET_CONTEXT, reader.as_bytes());
         site.put_source(|source| source.bind_secret = sealed).await?;
@@ -247,7 +250,8 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
             ensure!(std::time::Instant::now() < deadline, "{}", site.explanation());
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
-        // A KDC that gives tickets which our keytab cannot open proves nothing; what was proven before would do.
+        // A ticket that the keytab cannot decrypt does not prove the password. The password cache
+        // is disabled, because it would accept the login.
         site.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
         site.auth
             .put_keytab(actor(), &std::fs::read(&lab.old_keytab)?)
@@ -258,7 +262,7 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
         assert!(matches!(got, Err(Reason::DirectoryDown(_))), "{got:?}");
         site.set(key::PASSWORD_BY_KERBEROS, "false").await?;
 
-        // Failover, discovery, StartTLS, and what must not be believed.
+        // These cases cover failover, discovery, StartTLS and untrusted certificates.
         let ca = site.source.ca.clone();
         let other_ca = std::fs::read_to_string(&lab.other_ca)?;
         let (dc, dead) = (lab.dc_host.clone(), format!("{}:636", lab.dead_ip));
@@ -294,7 +298,7 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
     });
 }
 
-/// What the directory knows an account by for ever.
+/// Returns the objectGUID, which is the account's permanent identifier in the directory.
 async fn guid(lab: &AdLab, name: &str) -> Result<Vec<u8>> {
     let reader = lab.account("posthouse-read");
     let mut search = lab.exec("mail", "ldapsearch");
@@ -306,7 +310,7 @@ async fn guid(lab: &AdLab, name: &str) -> Result<Vec<u8>> {
     Ok(STANDARD.decode(line.with_context(|| format!("{output:?}"))?)?)
 }
 
-/// Whose password, whether by Kerberos, what it is to be, and what the refusal says.
+/// Each case is the user, whether Kerberos is used, the new password, and the expected error text.
 const CHANGES: &[(&str, bool, &str, Option<&str>)] = &[
     ("alice", false, "sh-1", Some("too short")),
     ("alice", false, "only small letters", Some("too simple")),
@@ -325,7 +329,7 @@ fn users_change_their_passwords_at_the_controller_expired_ones_too() {
         for name in ["bob", "mustchange", "oldpass"] {
             site.map(&lab, name).await?;
         }
-        // found by its GUID: the name has changed since the directory was read
+        // Alice must be found by her GUID, because her DN has changed since the last sync.
         let mut alice = site.map(&lab, "alice").await?;
         site.directory.change(actor(), Change::RemoveAccount(alice.id)).await?;
         alice.id.0 = fresh_id();

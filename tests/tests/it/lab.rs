@@ -1,4 +1,4 @@
-//! The lab itself: what other tests rely on.
+//! Tests the properties of the lab that other tests rely on.
 
 use posthouse_tests::lab::{self, AdLab, AdminOp};
 

@@ -1,7 +1,8 @@
-//! Those who leave: three nodes, a real Active Directory, open connections of every kind on different nodes. Disabled, expired or
-//! removed there, they are out everywhere within a minute, and their mail goes where the policy says.
+//! Tests leavers with three nodes, a real Active Directory, and open sessions of every kind on
+//! different nodes. A user who is disabled, expired or deleted in the directory loses all access
+//! within a minute, and the user's mail is handled according to the policy.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::{
     collections::BTreeMap,
@@ -25,22 +26,24 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-/// What is promised.
+/// The documented maximum delay until a leaver's sessions end.
 const PROMISE: Duration = Duration::from_secs(60);
-/// Longest wait for anything: a busy machine is no reason to fail before the promise is broken.
+/// The timeout of every wait. It exceeds `MAX_REVOCATION_DELAY`, so that a busy machine does not
+/// fail the test before that limit.
 const PATIENCE: Duration = Duration::from_secs(90);
 const LEAVERS: &[(&str, &str)] =
     &[("dora", "disabled"), ("emil", "expired"), ("frieda", "removed")];
 const SECRET: &str = "Leaving-Soon-2026-x";
 
-/// A session that is open; ends with what the server said at last.
+/// The name of an open session, and a thread that returns its end time and the server's last
+/// output.
 type Open = (&'static str, JoinHandle<Result<(Instant, String)>>);
 
 fn spawn(what: &'static str, mut wait: impl FnMut() -> Result<String> + Send + 'static) -> Open {
     (what, std::thread::spawn(move || wait().map(|said| (Instant::now(), said))))
 }
 
-/// Lines until the connection ends.
+/// Reads lines until the server closes the connection.
 fn rest(lines: &mut Lines) -> Result<String> {
     let mut said = String::new();
     while let Ok(line) = lines.line() {
@@ -61,7 +64,8 @@ fn idle(node: &TestNode, name: &str, password: &str) -> Result<Lines> {
     Ok(imap.0)
 }
 
-/// A simple bind (RFC 4511 §4.2); what is shorter than 128 bytes needs no long lengths.
+/// Encodes a simple bind (RFC 4511 §4.2). The message is shorter than 128 bytes, so short-form
+/// lengths suffice.
 fn bind(name: &str, password: &str) -> Vec<u8> {
     let element = |tag: u8, content: &[u8]| [&[tag, content.len() as u8], content].concat();
     let who = [element(4, name.as_bytes()), element(0x80, password.as_bytes())].concat();
@@ -69,13 +73,13 @@ fn bind(name: &str, password: &str) -> Vec<u8> {
     element(0x30, &[&[2, 1, 1][..], &request].concat())
 }
 
-/// The object of an answer, which may come in chunks.
+/// Extracts the JSON object from a response body that may use chunked encoding.
 fn between(text: &str) -> Result<&str> {
     let (begin, end) = (text.find('{'), text.rfind('}'));
     begin.zip(end).and_then(|(begin, end)| text.get(begin..=end)).with_context(|| text.to_owned())
 }
 
-/// Opens everything that one who leaves may have open.
+/// Opens every kind of session that a leaver can have.
 fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
     let [one, two, three] = [1, 2, 3].map(|number| cluster.node(number));
     let tls = |node: &TestNode| tls_config(&node.ca());
@@ -88,7 +92,7 @@ fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
     let application = made["password"].as_str().context("no password")?.to_owned();
 
     let mut by_password = idle(one, name, SECRET)?;
-    // made on another node
+    // The app password was created on another node and has to be replicated first.
     let mut by_application = wait(PATIENCE, || idle(three, name, &application))?;
 
     let mut submission =
@@ -107,7 +111,8 @@ fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
 
     let mut book = Lines::tls_within(three.port("ldaps"), &tls(three)?, PATIENCE)?;
     book.send(&bind(name, SECRET))?;
-    // The tag of a result code is the byte of a line feed: a line ends before it, and the next begins with the code.
+    // The BER tag of the result code equals a line feed, so a line ends at the tag and the next one
+    // starts with the code.
     book.line()?;
 
     Ok(vec![
@@ -125,17 +130,18 @@ fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
     ])
 }
 
-/// What a leaver has to sign on with, all of it from before.
+/// The credentials that a leaver obtained before leaving.
 struct Keys {
     name: &'static str,
     ccache: String,
     certified: Certified,
 }
 
-/// Mechanisms that a mapped user has without NTLM.
+/// The mechanisms that a mapped user can use while NTLM is disabled.
 const ALL: &[&str] = &["PLAIN", "LOGIN", "EXTERNAL", "GSSAPI", "GSS-SPNEGO", "Negotiate"];
 
-/// Signs on by each of them on every protocol that has it: those that worked, and those that were refused.
+/// Tries each mechanism on every protocol that offers it. Returns the combinations that succeeded
+/// and those that were rejected.
 fn sign_on(node: &TestNode, lab: &AdLab, keys: &Keys) -> Result<[Vec<String>; 2]> {
     let plain = Tls::new(&node.ca(), None)?;
     let certified = Tls::new(&node.ca(), Some((&keys.certified.chain, &keys.certified.key)))?;
@@ -184,7 +190,7 @@ fn start(lab: &AdLab, authority: &Authority) -> Result<TestCluster> {
     let cluster = TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
     for (name, value) in [
         ("auth.certificates.ask", "true"),
-        // as JSON: it begins with a hyphen, as options do
+        // The PEM is passed as JSON, because its leading hyphen would be parsed as an option.
         ("auth.certificates.authorities", &Value::from(authority.pem.as_str()).to_string()),
         ("auth.lockout.account_failures", "1000"),
         ("auth.lockout.address_failures", "100000"),
@@ -194,13 +200,13 @@ fn start(lab: &AdLab, authority: &Authority) -> Result<TestCluster> {
     Ok(cluster)
 }
 
-/// Time of Windows: tenths of microseconds since 1601.
+/// Converts a time to a Windows FILETIME, which counts 100 ns intervals since 1601.
 fn file_time(time: SystemTime) -> Result<String> {
     let since = time.duration_since(UNIX_EPOCH)? + Duration::from_secs(11_644_473_600);
     Ok((since.as_nanos() / 100).to_string())
 }
 
-/// Seconds until each kind of session was over, for each way to leave.
+/// The seconds until each kind of session ended, for each way of leaving.
 type Table = BTreeMap<&'static str, Vec<f64>>;
 
 fn print(table: &Table) {
@@ -212,7 +218,7 @@ fn print(table: &Table) {
     }
 }
 
-/// The audit log names the cause, for each node that had sessions.
+/// Checks that the audit log names the cause for every node that had sessions.
 fn audited(cluster: &TestCluster) -> Result<()> {
     for (name, cause) in [
         ("dora", "the account is disabled: disabled in the directory"),
@@ -237,7 +243,7 @@ fn audited(cluster: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-/// What is said to RCPT on each node.
+/// Waits until every node answers RCPT with the expected reply.
 fn recipient(cluster: &TestCluster, address: &str, wanted: &str) -> Result<()> {
     for number in 1..=3 {
         wait(PATIENCE, || {
@@ -251,7 +257,8 @@ fn recipient(cluster: &TestCluster, address: &str, wanted: &str) -> Result<()> {
     Ok(())
 }
 
-/// The mail of those who left, by the command line on one node and in effect on all.
+/// Checks that a policy for leavers' mail that is set through the CLI on one node applies on all
+/// nodes.
 fn mail(cluster: &TestCluster) -> Result<()> {
     recipient(cluster, "dora@example.test", "250")?;
     cluster.node(2).json(["domain", "leaver-mail", "example.test", "reject"])?;
@@ -307,7 +314,7 @@ fn leave(lab: &AdLab, cluster: &TestCluster, all: &[Keys]) -> Result<()> {
             let (at, said) = ended.with_context(|| format!("{name}, {what}"))?;
             let told =
                 ["the account is no longer enabled", "the account has expired", "not_signed_on"];
-            // POP3 has no word for who says nothing: the connection ends
+            // POP3 has no unsolicited responses, so the server just closes the connection.
             let silent = what.starts_with("POP3") && said.is_empty();
             let good = silent || told.iter().any(|text| said.contains(text));
             ensure!(good, "{name}, {what}: {said:?}");
@@ -340,7 +347,7 @@ fn who_leaves_the_company_is_out_of_everything_on_all_nodes_within_a_minute() {
         for (name, _) in LEAVERS {
             tickets.push(lab.kinit_with(&format!("{name}@{}", lab.dns_domain), SECRET).await?);
         }
-        // clients block
+        // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {
             let authority = Authority::new()?;
             let cluster = start(&lab, &authority)?;

@@ -1,4 +1,4 @@
-//! System tests: they start the server binary.
+//! The system tests, which start the server binary.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 // The futures nest deeply, down to the consensus library.
 #![recursion_limit = "256"]

@@ -1,5 +1,6 @@
-//! Every mechanism on every protocol, with right and wrong credentials and bindings, on a node with a real Active
-//! Directory. The cells follow from [`posthouse_auth::MECHANISMS`]; a mechanism without cases does not compile.
+//! Tests every mechanism on every protocol, with valid and invalid credentials and channel
+//! bindings, on a node with a real Active Directory. The matrix is derived from
+//! [`posthouse_auth::MECHANISMS`], and a mechanism without cases does not compile.
 
 use std::{
     collections::BTreeMap,
@@ -23,24 +24,25 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const SERVICES: &[Service] =
     &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap, Service::Http];
 
-/// What a client brings along.
+/// The credential that a client presents.
 #[derive(Clone, Copy, Debug)]
 enum Brings {
-    /// A ticket: for this service or for another one, with what binding, as whom (SASL only).
+    /// A ticket for this or another service, with a channel binding and an authorization identity
+    /// (SASL only).
     Ticket { own_service: bool, binding: Binding, authzid: &'static str },
-    /// Name, whether the password is right, as whom.
+    /// A login name, a correct or wrong password, and an authorization identity.
     Password { name: &'static str, right: bool, authzid: &'static str },
-    /// NTLM, with or without SPNEGO around it.
+    /// NTLM, either raw or wrapped in SPNEGO.
     Ntlm { right: bool, binding: Binding },
-    /// gs2 flag of SCRAM and its binding, whether the password is right.
+    /// SCRAM with a gs2 flag, a channel binding, and a correct or wrong password.
     Scram { flag: &'static str, binding: Binding, right: bool, authzid: &'static str },
-    /// A certificate of an authority that is believed, of another one, or none.
+    /// A certificate from a trusted CA, one from an untrusted CA, or none.
     Certificate { authority: Option<bool>, authzid: &'static str },
-    /// A token of somebody who is not asked.
+    /// A bearer token from an issuer that is not configured.
     Bearer,
 }
 
-/// A case: what it shows, what the client brings, whether it is signed on.
+/// A test case: its description, the client's credential, and whether authentication succeeds.
 type Case = (&'static str, Brings, bool);
 
 const fn ticket(binding: Binding) -> Brings {
@@ -107,7 +109,7 @@ fn cases(mechanism: Mechanism) -> Vec<Case> {
         Mechanism::ScramSha256 => vec![
             ("password", scram("n", Binding::None, true), true),
             ("wrong password", scram("n", Binding::None, false), false),
-            // the list of mechanisms was shortened on its way
+            // This simulates a downgrade in which the mechanism list was shortened in transit.
             ("says -PLUS is not offered", scram("y", Binding::None, true), false),
             ("bound, without -PLUS", scram(EXPORTER, Binding::Right, true), false),
             (
@@ -133,7 +135,7 @@ fn cases(mechanism: Mechanism) -> Vec<Case> {
                 ("acts as another without a right", shows(Some(true), "bob"), false),
             ]
         }
-        // ready, and off as long as nobody verifies tokens
+        // The mechanism is implemented, but stays disabled while no token verifier is configured.
         Mechanism::OauthBearer => vec![("token", Brings::Bearer, false)],
         Mechanism::Password => Vec::new(),
     }
@@ -146,7 +148,7 @@ struct World {
     plain: Tls,
     believed: Tls,
     foreign: Tls,
-    /// What `believed` shows.
+    /// The certificate that `trusted_tls` presents.
     certified: Certified,
 }
 
@@ -167,7 +169,7 @@ impl World {
         let (authority, other) = (Authority::new()?, Authority::new()?);
         let ours = authority.certify("anna@example.test")?;
         let theirs = other.certify("anna@example.test")?;
-        // as JSON: it begins with a hyphen, as options do
+        // The PEM is passed as JSON, because its leading hyphen would be parsed as an option.
         let authorities = serde_json::Value::from(authority.pem.as_str()).to_string();
         for (name, value) in [
             ("auth.scram", "always"),
@@ -176,7 +178,7 @@ impl World {
             ("auth.ntlm.local_hashes", "true"),
             ("auth.certificates.ask", "true"),
             ("auth.certificates.authorities", &authorities),
-            // this test fails to sign on many times
+            // This test causes many failed logins.
             ("auth.lockout.account_failures", "1000"),
             ("auth.lockout.address_failures", "100000"),
         ] {
@@ -263,7 +265,8 @@ impl World {
             .with_context(|| format!("{name} {} {brings:?}", service.title()))
     }
 
-    /// Waits until mapping, settings and what is kept of passwords have arrived: one good sign-on of each kind.
+    /// Waits until the mapping, the settings and the stored password verifiers are in effect, by
+    /// logging in once with each kind of credential.
     fn wait(&self) -> Result<()> {
         for (name, mechanism, brings) in [
             ("PLAIN", Mechanism::Plain, password(true)),
@@ -287,7 +290,7 @@ impl World {
         Ok(())
     }
 
-    /// Why the last sign-on failed, as the administrator sees it.
+    /// Returns the output of `auth explain` for the latest failure.
     fn explained(&self) -> String {
         let output = self.node.command(["auth", "explain", "last"]);
         output.map_or_else(
@@ -297,7 +300,7 @@ impl World {
     }
 }
 
-/// Mechanism and case, then a word for each service.
+/// A table row: the mechanism and case, and the result for each service.
 type Row = (String, Vec<&'static str>);
 
 fn print(rows: &[Row]) {
@@ -319,7 +322,7 @@ fn all(world: &World) -> Result<()> {
             let mut cells = Vec::new();
             for service in SERVICES {
                 let offered = spec.services.contains(service);
-                // HTTP knows two schemes: others cannot even be asked for
+                // HTTP supports only two schemes, and the others cannot even be requested.
                 let got = world.sign_on(spec.name, spec.mechanism, *service, brings)?;
                 let expected = accepted && offered;
                 if got.is_ok() != expected {
@@ -344,8 +347,9 @@ fn all(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Clients that others wrote: what they are, their command line, and what they say when they are signed on. `{name}` is the port of a
-/// service, `{ca}`, `{cert}` and `{key}` are files.
+/// Each entry is a description, a command line, and the output that indicates success (`None` if
+/// the login must fail). `{name}` is the port of a service, and `{ca}`, `{cert}` and `{key}` are
+/// files.
 const FOREIGN: &[(&str, &str, Option<&str>)] = &[
     (
         "gsasl, IMAP, SCRAM-SHA-256",
@@ -443,7 +447,7 @@ fn foreign(world: &World) -> Result<()> {
 fn every_mechanism_on_every_protocol_signs_on_whom_it_should_and_nobody_else() {
     lab::run(|lab| async move {
         let ccache = lab.kinit("alice").await?;
-        // clients block
+        // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {
             let world = World::start(lab, ccache)?;
             world.wait()?;

@@ -1,4 +1,5 @@
-//! People and a room on three nodes plan together, and one of the nodes dies. One cluster serves all of it.
+//! Tests scheduling between users and a room on three nodes, one of which fails. All scenarios
+//! share one cluster.
 
 use std::{sync::Barrier, time::Duration};
 
@@ -17,14 +18,15 @@ fn dav(cluster: &TestCluster, node: usize, user: &str) -> Result<Dav> {
     wait(PATIENCE, || Dav::new(cluster.node(node), Vec::new(), user))
 }
 
-/// Anna's mailbox is in the store that node 1 leads, Ben's in that of node 2, the room's and Chen's in that of node 3.
+/// Starts a cluster in which node 1 leads Anna's store, node 2 leads Ben's, and node 3 leads the
+/// store of the room and Chen.
 fn company() -> Result<TestCluster> {
     let more_answers = format!("[[users]]\nname = 'ben'\npassword = '{PASSWORD}'\n");
     let cluster = TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
     let node = cluster.node(1);
     node.json(["resource", "add", ROOM, "--address", ROOM, "--display-name", "Room 12"])?;
     wait(PATIENCE, || node.json(["store", "move", ROOM, "3", "--yes"]))?;
-    // each of these waits until no move is open
+    // Each call waits until no move is in progress, including the room's.
     for (user, store) in [("anna", 1), ("ben", 2), (ORGANIZER, 3)] {
         cluster.move_mailbox(user, store)?;
     }
@@ -40,7 +42,7 @@ fn company() -> Result<TestCluster> {
     Ok(cluster)
 }
 
-/// Lines of an event of an hour.
+/// Returns the properties of a one-hour event.
 fn meeting(organizer: &str, guests: &[&str], day: &str, hour: u32) -> String {
     let guest =
         |name| format!("\r\nATTENDEE;PARTSTAT=NEEDS-ACTION;RSVP=TRUE:mailto:{name}@example.test");
@@ -50,7 +52,7 @@ fn meeting(organizer: &str, guests: &[&str], day: &str, hour: u32) -> String {
     )
 }
 
-/// What a guest has said in the series (`None`), or for one of its dates.
+/// Returns an attendee's PARTSTAT for the master event (`None`) or for the occurrence on `date`.
 fn said<'t>(text: &'t str, guest: &str, date: Option<&str>) -> Option<&'t str> {
     let is_meant = |part: &&str| {
         let named = part.lines().find(|line| line.starts_with("RECURRENCE-ID"));
@@ -61,7 +63,7 @@ fn said<'t>(text: &'t str, guest: &str, date: Option<&str>) -> Option<&'t str> {
     part.lines().find(is_his)?.split_once("PARTSTAT=")?.1.split([';', ':']).next()
 }
 
-/// Waits until a guest has answered, as a calendar shows it.
+/// Waits until a calendar shows an attendee's reply, and returns the PARTSTAT.
 fn answer(dav: &Dav, name: &str, guest: &str, date: Option<&str>) -> Result<String> {
     wait(PATIENCE, || {
         let text = dav.wait_for(name, &["BEGIN:VEVENT"])?;
@@ -111,7 +113,8 @@ fn one_of_two_who_ask_at_once_gets_the_room(cluster: &TestCluster) -> Result<()>
             together.wait();
             dav.put(&name(hour), &event(&name(hour), &meeting(user, &[ROOM], &date, hour)))
         };
-        // all of them, also after an error: the other one waits for each
+        // All requests are sent even after an error, because the other thread waits at the barrier
+        // for each one.
         let asked: Vec<_> = hours.clone().map(ask).collect();
         asked.into_iter().collect::<Result<Vec<_>>>()?;
         hours.clone().map(|hour| answer(dav, &name(hour), ROOM, None)).collect()
@@ -130,7 +133,7 @@ fn one_of_two_who_ask_at_once_gets_the_room(cluster: &TestCluster) -> Result<()>
     Ok(())
 }
 
-/// Three dates, a week apart.
+/// Three dates, one week apart.
 type Dates = [String; 3];
 
 fn anna_invites_and_ben_declines_one_date(cluster: &TestCluster, dates: &Dates) -> Result<()> {
@@ -179,7 +182,7 @@ fn three_nodes_plan_together_and_agree_when_one_dies() -> Result<()> {
     let dates = [7, 14, 21].map(day);
     anna_invites_and_ben_declines_one_date(&cluster, &dates).context("inviting")?;
 
-    // node 3 leads the room, and the calendar that these clients fill without a rest
+    // Node 3 leads the store of the room and of the calendar that these clients fill continuously.
     let options = LoadOptions {
         senders: 0,
         appenders: 0,
@@ -204,7 +207,7 @@ fn three_nodes_plan_together_and_agree_when_one_dies() -> Result<()> {
     for node in [1, 2] {
         all_calendars_agree(&cluster, node, &dates).context("without node 3")?;
     }
-    // the room has not forgotten the date that Ben has declined
+    // The room is still booked for the occurrence that Ben declined.
     let ben = dav(&cluster, 2, "ben")?;
     ben.put("late", &event("late", &meeting("ben", &[ROOM], &dates[1], 9)))?;
     ensure!(answer(&ben, "late", ROOM, None)? == "DECLINED");

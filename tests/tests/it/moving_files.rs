@@ -1,4 +1,4 @@
-//! People and mail from the files of another server, and out again.
+//! Tests the import of users and mail from the files of another server, and their export.
 
 use std::{fs, path::Path, process::Command};
 
@@ -12,7 +12,7 @@ fn put(path: &Path, text: &str) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-/// Each line as `kind name state`, and all problems.
+/// Imports `text`. Returns each row as `kind name state`, and the concatenated problems.
 fn imported(node: &TestNode, text: &str, more: &[&str]) -> Result<(Vec<String>, String)> {
     let file = put(&node.scratch().join("people"), text);
     let done = node.command([&["user", "import", &file, "--json"], more].concat())?;
@@ -89,7 +89,8 @@ fn users_groups_and_aliases_come_from_the_exports_of_other_servers() -> Result<(
     Ok(())
 }
 
-/// Status of a download by somebody who signs on for it; the file is `taken` in the scratch folder.
+/// Logs in, downloads `path` to the file `taken` in the scratch directory, and returns the HTTP
+/// status.
 fn download(node: &TestNode, (name, password): &(String, String), path: &str) -> Result<String> {
     let curl = |path: &str, more: &[&str]| -> Result<String> {
         let mut curl = Command::new("curl");
@@ -155,7 +156,7 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
     );
     node.json(["migration", "add", "old", "--files", old.to_str().unwrap()])?;
     node.json(["migration", "people", "old", "--found"])?;
-    // it fails for what is broken, and brings the rest
+    // The run reports a failure for the broken file, but imports the rest.
     node.command(["migration", "run", "old"])?;
     put(&old.join("erika/Work.mbox"), &(message(2) + &message(1)));
     node.command(["migration", "run", "old"])?;

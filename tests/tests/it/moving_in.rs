@@ -1,4 +1,4 @@
-//! A company moves in from a real Dovecot and a real Radicale.
+//! Tests a migration from real Dovecot and Radicale servers.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! The whole program as an administrator and strangers meet it.
+//! Tests a single node as administrators and unauthenticated clients see it.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -86,7 +86,7 @@ fn setting_up_twice_is_refused_and_changes_nothing() {
     assert_eq!(node.json(["user", "list"]).unwrap()["total"], 4);
 }
 
-/// What `/readyz` says to this machine.
+/// Returns the response of `/readyz` to a local client.
 fn readiness(node: &TestNode) -> String {
     node.get("/readyz").unwrap()
 }
@@ -128,7 +128,8 @@ fn taken_ports_keep_nothing_else_from_serving_and_are_had_when_they_are_free() {
     }
 }
 
-/// Delivers with several clients until told to stop; returns the ids that were acknowledged.
+/// Starts several clients that deliver mail until `stop` is set. Each thread returns the ids that
+/// were acknowledged.
 fn deliver_until(
     node: &TestNode,
     stop: &Arc<AtomicBool>,
@@ -162,7 +163,7 @@ fn nothing_acknowledged_is_lost_or_doubled_when_the_program_is_killed() {
     let mut node = TestNode::start().unwrap();
     let mut acknowledged = Vec::new();
     for round in 0..32 {
-        // a busy machine needs more of them
+        // A busy machine needs more rounds to acknowledge enough messages.
         if round >= 8 && acknowledged.len() > 50 {
             break;
         }
@@ -188,7 +189,7 @@ fn nothing_acknowledged_is_lost_or_doubled_when_the_program_is_killed() {
     assert!(doubled.is_empty(), "{doubled:?}");
 }
 
-/// Ports that a process listens on, from /proc.
+/// Returns the ports that a process listens on, according to /proc.
 fn listening(pid: u32) -> BTreeSet<u16> {
     let sockets: BTreeSet<String> = fs::read_dir(format!("/proc/{pid}/fd"))
         .unwrap()
@@ -200,7 +201,7 @@ fn listening(pid: u32) -> BTreeSet<u16> {
         for line in fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap().lines().skip(1)
         {
             let fields: Vec<_> = line.split_whitespace().collect();
-            // 0A is LISTEN; a UDP socket that is only asked with is connected (01)
+            // 0A is LISTEN. A UDP socket that is only used as a client is connected (01).
             let open = if table.starts_with("tcp") { fields[3] == "0A" } else { fields[3] == "07" };
             if open && sockets.contains(fields[9]) {
                 ports.insert(
@@ -223,7 +224,8 @@ fn only_the_documented_ports_are_open_before_and_after_set_up() {
     assert_eq!(listening(node.pid()), documented);
 }
 
-/// Whether the node asks a silent connection to it whether it is still there (tcp(7), `SO_KEEPALIVE`), from /proc.
+/// Returns whether the node's end of a connection has TCP keepalive enabled (tcp(7),
+/// `SO_KEEPALIVE`), according to /proc.
 fn is_kept_alive(node: &TestNode, connection: &TcpStream) -> bool {
     let port = |address: &str| u16::from_str_radix(address.rsplit(':').next().unwrap(), 16).ok();
     let ours = connection.local_addr().unwrap().port();
@@ -232,7 +234,7 @@ fn is_kept_alive(node: &TestNode, connection: &TcpStream) -> bool {
         let table = fs::read_to_string(format!("/proc/{}/net/{table}", node.pid())).unwrap();
         table.lines().skip(1).any(|line| {
             let fields: Vec<_> = line.split_whitespace().collect();
-            // 02 is the timer of these questions
+            // 02 is the keepalive timer.
             (port(fields[1]), port(fields[2])) == (Some(theirs), Some(ours))
                 && fields[5].starts_with("02:")
         })
@@ -327,7 +329,7 @@ fn clients_that_never_finish_do_not_keep_others_from_being_served() {
     assert!(kilobytes < 500_000, "{resident}");
 }
 
-/// A small file system of its own, so that it can be full.
+/// A small tmpfs that a test can fill.
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
@@ -348,7 +350,7 @@ impl SmallDisk {
     }
 
     fn fill(&self) {
-        // The copy fails at the end, as it should.
+        // The copy is expected to fail when the disk is full.
         let _ = Command::new("cp").arg("/dev/zero").arg(self.path().join("ballast")).output();
     }
 
@@ -477,7 +479,8 @@ fn check_sign_in_on_a_full_disk(node: &TestNode, problem: &str) {
     assert!(sign_in("bob", PASSWORD).is_err(), "the account is not locked");
 }
 
-/// Flips a bit in the middle of the first place where `needle` stands in a file below `folder`; the file's name.
+/// Flips a bit in the middle of the first occurrence of `needle` in a file under `folder`, and
+/// returns the file's path.
 fn spoil(folder: &Path, needle: &[u8]) -> Option<String> {
     for entry in fs::read_dir(folder).ok()? {
         let path = entry.ok()?.path();
@@ -538,7 +541,7 @@ fn a_log_that_is_damaged_before_its_end_is_refused_with_the_place() {
             smtp.deliver("anna@example.test", &message(&format!("NEEDLE-{number:04}"))).unwrap();
         assert!(reply.starts_with("250"), "{reply}");
     }
-    // killed, so that the log is still needed
+    // The node is killed, so that it has to replay its log at the next start.
     node.kill().unwrap();
     spoil(&node.data().join("log"), b"NEEDLE-0003").expect("the message is in the log");
     let error = node.spawn().unwrap_err().to_string();

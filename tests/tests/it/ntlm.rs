@@ -1,5 +1,5 @@
-//! NTLM with a real domain controller, nodes that joined its domain by one form, and clients as they are in use: who gets in, who
-//! does not, and what the administrator is told (attacks A24 and A25).
+//! Tests NTLM with a real domain controller, domain-joined nodes and real clients: which logins
+//! succeed, which fail, and what the administrator sees (attacks A24 and A25).
 
 use std::{
     net::IpAddr,
@@ -22,13 +22,13 @@ const PATIENCE: Duration = Duration::from_secs(30);
 struct World {
     node: TestNode,
     lab: AdLab,
-    /// Python with pyspnego.
+    /// The path of a Python interpreter that has pyspnego.
     python: String,
 }
 
-/// The part of an answers file that makes a new cluster a member of the lab's domain.
+/// Returns the answers file section that joins a new cluster to the lab's domain.
 async fn joining(lab: &AdLab) -> Result<String> {
-    // the account that has the names of the mail service in other tests
+    // This account holds the SPNs of the mail service for other tests.
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
     Ok(format!(
@@ -46,7 +46,7 @@ async fn python() -> Result<String> {
     Ok(format!("{}/python", String::from_utf8(output.stdout)?.trim()))
 }
 
-/// What a client of the table does.
+/// The parameters of one login attempt.
 #[derive(Clone, Copy, Debug)]
 struct Attempt<'a> {
     service: &'a str,
@@ -70,7 +70,7 @@ impl World {
         self.node.json(["setting", "set", name, value]).map(|_| ())
     }
 
-    /// Waits until everybody who is tried is mapped.
+    /// Waits until the test users are mapped and NTLM is offered.
     async fn ready(&self) -> Result<()> {
         let mapped = || {
             let users = self.node.json(["user", "list", "zo"]).ok()?;
@@ -82,7 +82,7 @@ impl World {
     }
 
     fn capabilities(&self) -> Result<String> {
-        // By the address that clients come from, not by the loopback one.
+        // The connection uses the address that the clients come from, not the loopback address.
         let address = (self.lab.mail_ip.parse::<IpAddr>()?, self.node.port("imaps").port()).into();
         let mut imap = Imap(Lines::tls(address, &self.node.ca())?);
         imap.0.line()?;
@@ -105,7 +105,7 @@ impl World {
         run(&mut client).await
     }
 
-    /// The newest failure, as the administrator sees it.
+    /// Returns the output of `auth explain` for the latest failure.
     fn explained(&self) -> Result<String> {
         let output = self.node.command(["auth", "explain", "last", "--limit", "1"])?;
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -136,12 +136,13 @@ async fn run(command: &mut Command) -> Result<String> {
     Ok(text(&output.stdout) + &text(&output.stderr))
 }
 
-/// (service, port) of all that take NTLM.
+/// The service and port name of every protocol that accepts NTLM.
 const SERVICES: &[(&str, &str)] =
     &[("imap", "imaps"), ("smtp", "submissions"), ("pop", "pop3s"), ("http", "https")];
 
 impl World {
-    /// Everybody who may gets in, by all protocols, raw and within SPNEGO, under all names that clients write.
+    /// Checks that valid users can log in on all protocols, raw and within SPNEGO, with every form
+    /// of login name that clients send.
     async fn right_ones_get_in(&self) -> Result<()> {
         let alice = &self.lab.account("alice").password;
         for (service, port) in SERVICES {
@@ -168,9 +169,11 @@ impl World {
         Ok(())
     }
 
-    /// Nobody else does; the administrator learns why, and the client does not.
+    /// Checks that invalid logins fail, and that the administrator learns the cause but the client
+    /// does not.
     async fn wrong_ones_do_not(&self) -> Result<()> {
-        // A controller gives an account that wants a card a password that nobody knows. Set again, it would let it in.
+        // The controller gives a smart-card-only account a random password. It is reset here, so
+        // that the test uses a correct password.
         let (name, password) =
             ("smartcard".to_owned(), self.lab.account("smartcard").password.clone());
         self.lab.admin(&[AdminOp::SetPassword { name, password }]).await?;
@@ -200,7 +203,7 @@ impl World {
             let attempt = Attempt { service, port, user: &user, password, more };
             let printed = self.client(&attempt).await?;
             ensure!(printed.starts_with("REFUSED"), "{attempt:?}: {printed}");
-            // who knows the right password may know that its time is over
+            // A client that knows the correct password may learn that it has expired.
             match ["oldpass", "mustchange"].contains(&account) {
                 true => ensure!(printed.contains("[EXPIRED]"), "{attempt:?}: {printed}"),
                 false => _ = public.insert(printed),
@@ -212,7 +215,8 @@ impl World {
         Ok(())
     }
 
-    /// A wrong answer is one failure at the controller, and the right one after it is taken.
+    /// Checks that a wrong response counts as one failure at the controller, and that a correct one
+    /// is accepted afterwards.
     async fn counts_once(&self) -> Result<()> {
         let (name, attributes) = ("locked".to_owned(), json!({ "lockoutTime": "0" }));
         self.lab.admin(&[AdminOp::Modify { name, attributes }]).await?;
@@ -231,7 +235,7 @@ impl World {
         Ok(())
     }
 
-    /// What packaged clients send: curl speaks NTLMv2 without channel binding, swaks NTLMv1.
+    /// Checks packaged clients: curl uses NTLMv2 without channel binding, and swaks uses NTLMv1.
     async fn clients_in_use(&self) -> Result<()> {
         let alice = format!("EXAMPLE\\alice:{}", self.lab.account("alice").password);
         let page = format!("https://{HOST}/api/v1/session/negotiate");
@@ -273,7 +277,8 @@ impl World {
         self.set("auth.ntlm.require_channel_binding", "true").await
     }
 
-    /// A local user gets in once a hash of the password is kept, and only while that is wanted.
+    /// Checks that a local user can log in once an NT hash is stored, and only while the setting is
+    /// enabled.
     async fn local_users(&self) -> Result<()> {
         let (service, port) = SERVICES[0];
         let anna = Attempt { service, port, user: "anna", password: PASSWORD, more: &[] };
@@ -287,7 +292,7 @@ impl World {
         let deadline = Instant::now() + PATIENCE;
         while self.client(&anna).await?.trim() != "OK" {
             ensure!(Instant::now() < deadline, "the hash is not kept: {}", self.explained()?);
-            // the failures meanwhile must not lock her out
+            // The failed attempts in the meantime must not lock the account.
             self.node.command(["auth", "unlock", "anna"])?;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
@@ -320,7 +325,7 @@ impl World {
         Ok(())
     }
 
-    /// Tickets go on within SPNEGO while NTLM is on.
+    /// Checks that Kerberos within SPNEGO still works while NTLM is enabled.
     async fn tickets_go_on(&self) -> Result<()> {
         let ccache = self.lab.kinit("alice").await?;
         let url = format!("https://{HOST}/api/v1/session/negotiate");
@@ -332,7 +337,8 @@ impl World {
         Ok(())
     }
 
-    /// A controller that does not answer costs five seconds, one that is gone costs nothing, and both are temporary.
+    /// Checks that an unresponsive controller costs five seconds, that a stopped one fails
+    /// immediately, and that both errors are temporary.
     async fn without_a_controller(&self) -> Result<()> {
         ensure!(self.check_up()?.contains(&self.lab.dc_host), "{}", self.check_up()?);
         let password = &self.lab.account("alice").password;
@@ -365,7 +371,7 @@ impl World {
         Ok(())
     }
 
-    /// What the check-up says about NTLM.
+    /// Returns the doctor's finding about NTLM.
     fn check_up(&self) -> Result<String> {
         let output = self.node.command(["auth", "doctor", "--json"])?;
         let findings: serde_json::Value = serde_json::from_slice(&output.stdout)?;
@@ -374,7 +380,7 @@ impl World {
         Ok(finding.context("nothing about NTLM")?.to_string())
     }
 
-    /// The machine's password is changed again and again while somebody signs on.
+    /// Checks that logins succeed while the machine password is rotated repeatedly.
     async fn while_the_key_changes(&self) -> Result<()> {
         let password = &self.lab.account("alice").password;
         let (service, port) = SERVICES[0];
@@ -405,7 +411,7 @@ impl World {
             }
         }
         println!("{count} sign-ons while the key was changed three times");
-        // a session that is begun with the new password
+        // Restarting the controller forces a new secure channel, which uses the new password.
         self.lab.dc_stop().await?;
         self.lab.dc_start().await?;
         self.works_again(&attempt).await
@@ -435,7 +441,7 @@ fn users_of_the_domain_and_local_ones_sign_on_by_ntlm_and_nobody_else_does() {
     });
 }
 
-/// A sign-on of Alice at a node of a cluster, for submission: that needs no mailbox.
+/// Authenticates Alice on a cluster node. It uses submission, which needs no mailbox.
 async fn signs_on_at(
     cluster: &TestCluster,
     number: usize,
@@ -458,7 +464,7 @@ fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
         let options = ClusterOptions { more_answers, ..ClusterOptions::nodes(3) };
         let mut cluster = TestCluster::with(options)?;
         let python = python().await?;
-        // this thread is inside the lab's host, whose files vanish with it
+        // This thread runs inside the lab's host, whose files are discarded with the lab.
         let mut hosts = std::fs::read_to_string("/etc/hosts")?;
         ensure!(hosts.contains(&lab.dc_host), "not inside the lab");
         for number in 1..=3 {
@@ -472,7 +478,7 @@ fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
             let begin = Instant::now();
             while signs_on_at(&cluster, number, &python, password).await?.trim() != "OK" {
                 ensure!(begin.elapsed() < PATIENCE, "{}", cluster.node(number).log());
-                // who is not mapped yet is nobody
+                // Until the user is mapped, the attempts fail and could lock out the address.
                 cluster.node(number).command(["auth", "unlock", "127.0.0.1"])?;
             }
         }
@@ -490,10 +496,11 @@ fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
             (1..=3).filter(holds).collect()
         };
         let leader = cluster.leader(1, 0)?.context("no leader")?;
-        // on a busy machine the founder may have lost the lead: each who had it has opened a channel
+        // On a busy machine, the first node may have lost leadership, and every former leader has
+        // opened a secure channel.
         let held = holders(&cluster);
         ensure!(leader != 1 || held == [leader], "{held:?}, led by {leader}");
-        // Without the others there is no leader to ask.
+        // Without the other nodes, there is no leader to forward the request to.
         let left = leader % 3 + 1;
         for number in (1..=3).filter(|number| *number != left) {
             cluster.kill(number)?;

@@ -1,6 +1,7 @@
-//! Mapping from Open Directory and from an ordinary LDAP directory, side by side: accounts come, change and go.
+//! Tests account sync from Open Directory and a generic LDAP directory side by side: accounts are
+//! created, changed and deleted.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ use posthouse_tests::{
     site::origin,
 };
 
-/// A directory in this process, with both of the lab's as its sources: od.test is mapped from one, corp.test from the other.
+/// An in-process directory with both lab directories as sources. One is mapped to od.test, and the
+/// other to corp.test.
 struct Office {
     lab: OdLab,
     directory: Directory,
@@ -61,7 +63,7 @@ fn spec(lab: &OdLab, kind: SourceKind, from: &OdDirectory, domain: DomainId) -> 
         base: from.base.clone(),
         user_filter: String::new(),
         removal_threshold_percent: 10,
-        // Tests read when they want.
+        // The tests trigger each sync explicitly.
         enabled: false,
         watermark: None,
         problem: String::new(),
@@ -114,12 +116,12 @@ impl Office {
         Ok(self.directory.change(actor(), change).await?)
     }
 
-    /// A user by a name to sign on with, such as `anna@od.example.test`.
+    /// Returns a user by login name, such as `anna@od.example.test`.
     fn user(&self, login: &str) -> Result<Arc<Account>> {
         self.directory.login(login).with_context(|| format!("no user {login}"))
     }
 
-    /// Logins of everybody who gets the mail for an address, in order.
+    /// Returns the sorted names of all recipients of an address.
     fn recipients(&self, address: &str) -> Vec<String> {
         let targets = self.directory.resolve(address).targets;
         let mut names: Vec<_> = targets
@@ -133,7 +135,7 @@ impl Office {
         names
     }
 
-    /// Names of accounts of a source that are enabled, in order.
+    /// Returns the sorted names of a source's enabled accounts.
     fn enabled(&self, source: SourceId) -> Vec<String> {
         let accounts = posthouse_tests::accounts_of(&self.directory, source);
         let enabled = accounts.iter().filter(|account| account.state == State::Enabled);
@@ -174,7 +176,7 @@ fn everybody_of_both_directories_is_mapped() {
         ends(&office, "gone@od.example.test", plan::DISABLED_THERE)?;
         ensure!(office.user("root@od.example.test").is_err(), "root is mapped");
 
-        // By login name, by GUID, and nested both ways.
+        // The group lists members by login name and by GUID, and nests groups in both ways.
         let staff = ["anna", "ben", "carla", "juergen"];
         assert_eq!(office.recipients("staff@od.test"), staff);
 
@@ -195,7 +197,7 @@ fn everybody_of_both_directories_is_mapped() {
             "no contact"
         );
 
-        // The other anna is somebody else: the domain and the realm decide.
+        // The other directory's anna is a different user, distinguished by domain and realm.
         let other = office.user("anna@corp.example.test")?;
         ensure!(other.id != anna.id && other.name == "anna", "{other:?}");
         assert_eq!(office.directory.principal("anna@CORP.EXAMPLE.TEST").unwrap().id, other.id);
@@ -226,7 +228,7 @@ fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
         let anna = office.user("anna@od.example.test")?.id;
         let zoe = office.user("zoe@corp.example.test")?.id;
 
-        // A new member, a new name, and a new user with the old name.
+        // The changes add a group member, rename a user, and create a new user with the old name.
         let users = format!("cn=users,{}", office.lab.od.base);
         let ldif = format!(
             "dn: uid=anna,{users}\nchangetype: modrdn\nnewrdn: uid=annika\ndeleteoldrdn: 1\n\n\
@@ -248,7 +250,8 @@ fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
             (annika.name.as_str(), annika.display_name.as_str()),
             ("anna.berg", "Annika Berg")
         );
-        // The mailbox and its old address stay with her; the newcomer of that name waits for an administrator.
+        // The renamed user keeps the mailbox and its old address. The new user with that name stays
+        // disabled until an administrator resolves the collision.
         assert_eq!(office.recipients("anna@od.test"), ["anna.berg"]);
         let newcomer = posthouse_tests::accounts_of(&office.directory, office.od);
         let newcomer = newcomer.iter().find(|a| a.display_name == "Anna Nova").unwrap();
@@ -262,7 +265,7 @@ fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
             "dora is in no group"
         );
 
-        // Moved to another branch, then away.
+        // One user moves to another subtree, and another is deleted.
         let corp = office.lab.corp.base.clone();
         let ldif = format!(
             "dn: cn=Zoë Ünal,ou=people,{corp}\nchangetype: modrdn\nnewrdn: cn=Zoë Ünal\ndeleteoldrdn: 1\n\
@@ -280,7 +283,7 @@ fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
         let status = office.sync(office.corp).await?;
         ensure!(status.problem.is_empty(), "{status:?}");
         assert_eq!(office.user("zoe@corp.example.test")?.id, zoe);
-        // Listed no more than once a minute; a full reading lists too.
+        // The keys are listed at most once a minute, but a full sync always lists them.
         let mut spec = office.spec(office.corp);
         spec.watermark = None;
         office.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
@@ -328,7 +331,7 @@ fn the_mapping_table_is_tried_on_an_entry_and_then_decides() {
         let john = office.user("john@corp.example.test")?;
         assert_eq!(john.user().unwrap().person.title, "Sales");
 
-        // Chosen one by one and by group.
+        // Accounts can be selected individually and by group.
         let whole = preview(&corp, &options, "corp.test", &password).await?;
         let key = |name: &str| whole.entries.iter().find(|e| e.name == name).unwrap().key.clone();
         options.mode = Mode::Chosen;
@@ -404,7 +407,8 @@ fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
             other => panic!("{other:?}"),
         };
 
-        // Open Directory: at the KDC, which has rules
+        // With Open Directory, the password is changed at the KDC, which enforces a password
+        // policy.
         let (anna, old) = ("anna@od.example.test", "Anna-Pass-2026");
         let text = refused(renew(anna, old, "short-1").await);
         ensure!(text.contains("at least 10 characters"), "{text}");
@@ -412,14 +416,14 @@ fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
         office.lab.kinit("anna@OD.EXAMPLE.TEST", NEW).await?;
         ensure!(office.lab.kinit("anna@OD.EXAMPLE.TEST", old).await.is_err(), "the old one works");
 
-        // an ordinary directory: by the extended operation
+        // With a generic directory, the Password Modify extended operation is used.
         let (anna, old) = ("anna@corp.example.test", "Anna-Corp-2026");
         assert_eq!(renew(anna, old, NEW).await?, "anna");
         ensure!(auth.password(anna, NEW, &web).await.is_ok(), "the new one does not work");
         let old = auth.password(anna, old, &web).await.err();
         assert_eq!(old, Some(Reason::WrongPassword));
 
-        // a source can forbid it
+        // A source can forbid password changes.
         let never =
             SourceOptions { password_change: PasswordChange::Never, ..SourceOptions::default() };
         office.options(office.corp, &never).await?;

@@ -1,6 +1,8 @@
-//! The main job in a company with an Open Directory: a node is set up with it by one form, and whoever has a ticket of that realm has mail, the pages and the address book, until the directory says no.
+//! Tests the main use case with Open Directory. A node is set up with the directory in one step,
+//! and a user with a ticket from that realm can use mail, the web UI and the address book until the
+//! directory disables the account.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use std::{
     path::Path,
@@ -19,10 +21,11 @@ use posthouse_tests::{
 };
 use tokio::process::Command;
 
-/// What is promised.
+/// The documented maximum delay until a disabled user's sessions end.
 const PROMISE: Duration = Duration::from_secs(60);
 
-/// A node that was set up with the lab's directory by one form, its administrator's password included.
+/// Sets up a node with the lab's directory in one step, using the directory administrator's
+/// password.
 async fn join(lab: &OdLab) -> Result<TestNode> {
     let by = format!("[directory.join]\nuser = 'diradmin'\npassword = '{}'\n", lab.admin_password);
     let node = set_up(lab, &by)?;
@@ -31,7 +34,8 @@ async fn join(lab: &OdLab) -> Result<TestNode> {
     Ok(node)
 }
 
-/// A node that was set up with the lab's directory. The directory's own LDAP is on the same host under another address.
+/// Sets up a node with the lab's directory. The directory's own LDAP server runs on the same host
+/// at another address.
 fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
     let more_answers = format!(
         "[directory]\nkind = 'open_directory'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
@@ -42,7 +46,8 @@ fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
         lab.od.reader,
         lab.reader_password
     );
-    // Neither DNS nor the system's configuration names a KDC to the node: it has to know them from its source.
+    // Neither DNS nor the system configuration names a KDC, so the node must derive it from its
+    // source.
     let nothing = lab.folder.join("no-realms.conf");
     std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
     let environment = vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())];
@@ -56,7 +61,8 @@ fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
     })
 }
 
-/// Runs what is printed for an administrator who gives nobody his password; the keytab is in the node's scratch folder then.
+/// Runs the commands that are printed for an administrator who does not want to enter the password.
+/// They write the keytab to the node's scratch directory.
 async fn run_commands(lab: &OdLab, node: &TestNode) -> Result<()> {
     let printed = node.json(["directory", "commands", "--domain", &lab.od.domain])?;
     let ours =
@@ -102,7 +108,7 @@ fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
         run_commands(&lab, &node).await?;
         refused(admin, right, &["there are keys already for imap/mail.example.test", "--replace"])?;
 
-        // A keytab that lacks services is noticed before users complain.
+        // A keytab that lacks services is reported before users are affected.
         let old = "old.example.test";
         for query in
             [format!("addprinc -randkey pop/{old}"), format!("ktadd -k old.keytab pop/{old}")]
@@ -114,7 +120,8 @@ fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
         let status = node.json(["status"])?["problems"].to_string();
         ensure!(status.contains(&format!("no keys of OD.EXAMPLE.TEST for imap/{old}")), "{status}");
 
-        // With the file there is nothing to make but for a new name, and the others stay as they are.
+        // With the complete keytab, only keys for a new name are created, and the existing keys are
+        // unchanged.
         put_keytab(&node, "posthouse.keytab")?;
         let entries = || node.json(["auth", "keytab"]);
         let before = entries()?;
@@ -147,7 +154,7 @@ fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> Person<'a> 
 #[test]
 fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
     od::run(|lab| async move {
-        // groups that nobody can write to are not in the address book
+        // Groups without a mail address are not in the address book.
         for group in ["staff", "editors"] {
             let ldif = format!(
                 "dn: cn={group},cn=groups,{}\nchangetype: modify\nadd: mail\nmail: {group}@example.test\n",
@@ -163,7 +170,7 @@ fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
         carla.pops_mail().await?;
         carla.sends_mail().await?;
 
-        // A group within a group, and its member: both are known by their GUID only.
+        // The nested group and its member are both referenced only by GUID.
         for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
             let staff = carla.finds(mechanism, "(cn=staff)", &["member"]).await?;
             ensure!(staff.contains("member: cn=editors,ou=groups,"), "{mechanism}: {staff}");
@@ -171,7 +178,7 @@ fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
         let editors = carla.finds("GSSAPI", "(cn=editors)", &["member"]).await?;
         ensure!(editors.contains("member: uid=carla,ou=people,"), "{editors}");
 
-        // The pages; a new password goes to the KDC by the protocol of kpasswd.
+        // In the web UI, a password change goes to the KDC through the kpasswd protocol.
         let jar = carla.opens_pages().await?;
         carla.browses().await?;
         let change = |old: &str, new: &str| format!(r#"{{"old": "{old}", "new": "{new}"}}"#);
@@ -187,7 +194,7 @@ fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
     });
 }
 
-/// Signs on with a ticket; the connection stays open.
+/// Authenticates with a ticket and returns the open connection.
 fn session(
     lab: &OdLab,
     node: &TestNode,
@@ -229,7 +236,7 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
         let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
         ensure!(status == "200", "{status} {said}");
 
-        // As macOS Server does it: the word stands before every way to sign on.
+        // As on macOS Server, the DisabledUser tag precedes every authentication method.
         let disabled = "replace: authAuthority\n\
              authAuthority: ;DisabledUser;;ApplePasswordServer;0x3,1024 35 1 root@od1.od.example.test:10.78.0.10\n\
              authAuthority: ;DisabledUser;;Kerberosv5;0x3;carla@OD.EXAMPLE.TEST;OD.EXAMPLE.TEST;1024 35 1\n";
@@ -251,7 +258,7 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
         }
         let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
         ensure!(status == "401", "the pages: {status} {said}");
-        // The ticket is still good; the account is not.
+        // The ticket is still valid, but the account is disabled.
         for service in CONNECTED.into_iter().chain([Service::Http]) {
             let again = session(&lab, &node, &ccache, service)?;
             ensure!(again.is_err(), "{} takes the ticket again", service.title());
@@ -260,7 +267,8 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
     });
 }
 
-/// Shows the node a ticket for IMAP, of the realm that this krb5.conf has the host in; the code of the refusal.
+/// Presents an IMAP ticket from the realm to which `krb5_conf` maps the host, and returns the
+/// failure code.
 async fn refused(lab: &OdLab, node: &TestNode, ccache: &str, krb5_conf: &Path) -> Result<String> {
     let mut python = Command::new("/usr/bin/python3");
     python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py"));
@@ -277,7 +285,7 @@ async fn refused(lab: &OdLab, node: &TestNode, ccache: &str, krb5_conf: &Path) -
     newest(node)
 }
 
-/// The code of the newest failure, as the guide lists it.
+/// Returns the code of the latest authentication failure, as the guide lists it.
 fn newest(node: &TestNode) -> Result<String> {
     let all = node.json(["auth", "explain", "last", "--limit", "1"])?;
     let one = &all.get("items").unwrap_or(&all)[0];
@@ -295,7 +303,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         };
         let (od, corp) = (lab.od.realm.as_str(), lab.corp.realm.as_str());
 
-        // One realm trusts the other; whose people are not mapped.
+        // One realm trusts the other, whose users are not mapped.
         for realm in [od, corp] {
             kdc(realm, &format!("addprinc -pw Trust-Pass-2026 krbtgt/{od}@{corp}")).await?;
         }
@@ -303,7 +311,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         let code = refused(&lab, &node, &john, &lab.krb5_conf).await?;
         assert_eq!(code, "not-mapped", "somebody of a trusted realm");
 
-        // The client's computer takes the host for one of the other realm.
+        // The client maps the host to the other realm.
         kdc(corp, &format!("addprinc -randkey imap/{}", lab.mail_host)).await?;
         let wrong = scratch.join("krb5.conf");
         let ours = format!("{} = {od}", lab.mail_host);
@@ -312,7 +320,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         let code = refused(&lab, &node, &john, &wrong).await?;
         assert_eq!(code, "other-realm", "a service of another realm");
 
-        // New keys were made on the KDC, and then taken into use here.
+        // New keys are created on the KDC, and only later installed on the node.
         let password = &lab.passwords["carla"];
         let before = lab.kinit(&format!("carla@{od}"), password).await?;
         let mut kvno = Command::new("kvno");
@@ -329,7 +337,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         let old = format!("FILE:{}", old.display());
         assert_eq!(refused(&lab, &node, &old, &lab.krb5_conf).await?, "old-ticket");
 
-        // Passwords that the KDC judges.
+        // The KDC verifies these passwords.
         node.json(["setting", "set", "auth.password_by_kerberos", "true"])?;
         for (query, name, code) in [
             ("modprinc -expire \"2 days ago\" carla", "carla", "expired"),

@@ -1,5 +1,5 @@
-//! The Debian package on a Debian that has nothing else of ours: installed beside another mail server, set up, upgraded, removed,
-//! installed again and purged. Mail is there all the time.
+//! Tests the Debian package on a clean system. It is installed beside another mail server, set up,
+//! upgraded, removed, reinstalled and purged, and the mail must survive every step.
 
 use std::{
     fs,
@@ -22,7 +22,7 @@ const ANSWERS: &str =
     "host = 'mail.example.test'\ndomain = 'example.test'\n[administrator]\nname = 'admin'\n";
 const DATA: &str = "/var/lib/posthouse";
 
-/// Packs the program that all tests use.
+/// Builds a package from the server binary under test.
 fn pack(folder: &Path, version: &str) -> PathBuf {
     let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../image/package/build");
     let output = Command::new(build)
@@ -36,13 +36,13 @@ fn pack(folder: &Path, version: &str) -> PathBuf {
     PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
 }
 
-/// Installs a package and returns what the administrator reads.
+/// Installs a package and returns the output of dpkg.
 fn install(debian: &Debian, package: &Path) -> String {
     fs::copy(package, debian.path("/var/tmp/posthouse.deb")).unwrap();
     debian.shell("dpkg --install /var/tmp/posthouse.deb").unwrap()
 }
 
-/// Ids of the messages in the mailbox, once the node serves.
+/// Waits until the node serves IMAP, and returns the Message-IDs in the administrator's INBOX.
 fn mail(debian: &Debian) -> Vec<String> {
     let ca = debian.path(&format!("{DATA}/tls/ca.pem"));
     let address = SocketAddr::from((debian.ip(), 993));
@@ -55,13 +55,13 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["1.0.0", "1.1.0"].map(|version| pack(folder.path(), version));
     let debian = Debian::start().unwrap();
-    // as Exim does
+    // Another service occupies port 25 on loopback, as Exim does.
     let other =
         "systemd-run --quiet --unit=other systemd-socket-activate --listen=127.0.0.1:25 /bin/cat";
     debian.shell(other).unwrap();
     debian.shell("until ss -ltnH sport = :25 | grep -q .; do sleep 0.05; done").unwrap();
 
-    // it waits for its set-up, and takes nothing but the port for that
+    // Until it is set up, the node listens only on the set-up port.
     let told = install(&debian, &old);
     assert!(told.contains("posthouse status") && told.contains("has port 25"), "{told}");
     let listening = debian.shell("ss -ltnpH | grep posthouse").unwrap();
@@ -72,7 +72,8 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     let journal = debian.shell("journalctl --no-pager").unwrap();
     assert!(!journal.contains(code.unwrap()), "the code is in the log");
 
-    // root sets it up with a file that only root can read; all of it belongs to the service
+    // Root runs the set-up with a file that only root can read, and all created files belong to the
+    // service user.
     let answers = debian.path("/root/answers.toml");
     fs::write(&answers, format!("{ANSWERS}password = '{PASSWORD}'\n")).unwrap();
     debian.shell("chmod 600 /root/answers.toml && systemctl stop posthouse").unwrap();
@@ -80,7 +81,7 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     assert!(told.contains("listens there") && told.contains("systemctl start posthouse"), "{told}");
     assert_eq!(debian.shell(&format!("find {DATA} ! -user posthouse")).unwrap(), "");
 
-    // everything but port 25 is served, and that as soon as it is free
+    // All services but SMTP start, and SMTP starts as soon as port 25 is free.
     debian.shell("systemctl start posthouse").unwrap();
     assert_eq!(mail(&debian), [""; 0]);
     let status = debian.shell("posthouse status --json").unwrap();
@@ -111,7 +112,7 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     install(&debian, &new);
     assert_eq!(mail(&debian), ["kept"]);
 
-    // a node that was never set up leaves nothing behind
+    // Purging a node that was never set up leaves no files behind.
     debian.shell(&format!("dpkg --purge posthouse && rm -r {DATA}")).unwrap();
     install(&debian, &new);
     let gone = debian.shell("dpkg --purge posthouse").and_then(|told| {

@@ -1,4 +1,5 @@
-//! Each kind of place against a real server of it: Samba, NFS-Ganesha, MinIO, and a disk that is unmounted.
+//! Tests each remote storage backend against a real server: Samba, NFS-Ganesha, MinIO, and a local
+//! disk that gets unmounted.
 
 mod node;
 mod server;
@@ -36,7 +37,7 @@ async fn names(place: &dyn Place, folder: &str) -> Vec<String> {
 
 async fn keeps_files(place: &dyn Place) {
     assert_eq!(names(place, "").await, [""; 0]);
-    // more than one call of any protocol carries
+    // The file is larger than a single request of any protocol can carry.
     let large: Bytes = (0..9_000_017u32).map(|n| (n % 251) as u8).collect();
     let odd = "a/b c/Gr\u{fc}\u{df}e + 100% #1?:2,S";
     for (path, content) in [
@@ -100,13 +101,13 @@ async fn outlasts_trouble(server: &mut Server, location: &Location, place: &dyn 
     assert_eq!(fault(place.remove("kept/file").await), Fault::Away);
     server.start(location).await;
     assert_eq!(place.read("kept/file", 100).await.unwrap(), "as it was");
-    // gone and back between two calls: nobody has to know
+    // A server restart between two calls is invisible to the caller.
     server.stop().await;
     server.start(location).await;
     place.put("kept/file", "anew".into()).await.unwrap();
 }
 
-/// What an old server leaves on a disk.
+/// Checks the reading of files that another mail server left on the disk.
 async fn reads_what_others_wrote(server: &Server, place: &dyn Place) {
     let old = server.lab.join("disk/mail/old");
     fs::create_dir(&old).unwrap();
@@ -125,7 +126,7 @@ async fn reads_what_others_wrote(server: &Server, place: &dyn Place) {
         assert_ne!(fault(place.read(path, 100).await), Fault::Away);
     }
     assert!(place.put("old/up/planted", "x".into()).await.is_err());
-    // Samba itself hides what it cannot say in Unicode, and shows a pipe as an empty file
+    // Samba hides names that are not valid Unicode, and shows a FIFO as an empty file.
     if server.kind != "smb" {
         assert_eq!(fault(place.read("old/pipe", 100).await), Fault::Invalid);
         let latin = all.iter().find(|entry| shown(&entry.name) == "Entw%FCrfe").unwrap();
@@ -134,7 +135,7 @@ async fn reads_what_others_wrote(server: &Server, place: &dyn Place) {
     }
 }
 
-/// What holds for every kind.
+/// Runs the checks that apply to every backend.
 async fn is_a_place(server: &mut Server, location: &Location, written: &str) {
     let place = location.open(SECRET).unwrap();
     keeps_files(&*place).await;
@@ -221,7 +222,7 @@ fn a_bucket_of_minio() {
         let other = but(&bucket, "bucket", json!("other")).open(SECRET).unwrap();
         assert_eq!(fault(other.read("kept/file", 100).await), Fault::Away);
 
-        // a page has a thousand
+        // One page of a listing has 1,000 entries.
         let by_host = but(&bucket, "host_style", json!(true)).open(SECRET).unwrap();
         let put =
             async |number| by_host.put(&format!("many/{number}"), Bytes::new()).await.unwrap();

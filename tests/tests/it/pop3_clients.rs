@@ -1,4 +1,5 @@
-//! Real mail programs fetch by POP3: curl, fetchmail, mpop, Python's poplib; with tickets of a real Active Directory too.
+//! Tests POP3 with curl, fetchmail, mpop and Python's poplib, including Kerberos login against a
+//! real Active Directory.
 
 use std::{
     fs,
@@ -16,10 +17,10 @@ use posthouse_tests::{
 };
 
 const HOST: &str = "mail.example.test";
-/// No program takes longer.
+/// The time limit for each client process.
 const PATIENCE: &str = "60";
 
-/// Runs a program with `input`; it is ended when it takes too long.
+/// Runs a command with `input` on its standard input.
 fn run(command: &mut Command, input: &str) -> Result<Output> {
     use std::io::Write;
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -58,7 +59,8 @@ fn file(node: &TestNode, name: &str, content: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Messages in the maildir or folder of files that a program made, and whether the dots are as they were sent.
+/// Counts the messages that a client wrote to a directory, and checks that their dot-stuffing was
+/// undone correctly.
 fn fetched(folder: &Path) -> Result<usize> {
     let mut count = 0;
     for entry in fs::read_dir(folder)? {
@@ -221,7 +223,7 @@ fn python_poplib_works_through_a_session() -> Result<()> {
     Ok(())
 }
 
-/// A node on the well-known ports of the lab's mail host, with alice mapped.
+/// Starts a node on the well-known ports of the lab's mail host, and waits until alice is mapped.
 fn node_in(lab: &AdLab) -> Result<TestNode> {
     let reader = lab.account("posthouse-read");
     let more_answers = format!(
@@ -267,7 +269,8 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     ensure!(printed.contains(".dot of 0"), "curl: {printed}\n{}", node.log());
     for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
         let mut pop3test = program(&node, "/usr/lib/cyrus/bin/pop3test");
-        // in clear and without a layer, for the reasons that imtest has
+        // As with imtest, the connection is cleartext and has no SASL security layer. See
+        // `DirectoryUser::run_cyrus_client` for the reasons.
         pop3test.env("KRB5CCNAME", ccache);
         pop3test.args(["-l", "0", "-m", mechanism, "-u", "alice", "-a", "alice", HOST]);
         let printed = text(&run(&mut pop3test, "QUIT\r\n")?);

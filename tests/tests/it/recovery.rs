@@ -1,4 +1,5 @@
-//! What an administrator does when nodes are lost, late or to be emptied: recover, promote, join again, drain, leave.
+//! Tests the procedures for nodes that are lost, outdated or being decommissioned: recover,
+//! promote, rejoin, drain and leave.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) {
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
 }
 
-/// Waits until a node shows these messages of a user, each once.
+/// Waits until a node shows each of these messages exactly once in a user's INBOX.
 fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
     wait(PATIENCE, || {
         let mut imap = Endpoint::of(cluster, node)?.imap(user, PATIENCE)?;
@@ -39,8 +40,8 @@ fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
     });
 }
 
-/// Runs the command line and returns what it says; a refusal that lasts fails the test. On a busy machine a majority is lost for
-/// moments.
+/// Runs a CLI command and returns its output. It retries failures until the timeout, because quorum
+/// is lost briefly on a busy machine.
 fn told(node: &TestNode, words: &[&str]) -> String {
     wait(PATIENCE, || {
         let output = node.command(words)?;
@@ -51,18 +52,19 @@ fn told(node: &TestNode, words: &[&str]) -> String {
     .unwrap_or_else(|error| panic!("{error:#}\n{}", node.log()))
 }
 
-/// What the program says when it refuses.
+/// Runs a CLI command that must fail, and returns its standard error.
 fn refused(node: &TestNode, words: &[&str]) -> String {
     let output = node.command(words).unwrap();
     assert!(!output.status.success(), "{words:?}: {output:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// The node that is left goes on by one order, which has said before what may be missing.
+/// Recovers the cluster on the surviving node with one command, after checking that its dry run
+/// describes the possible data loss.
 fn go_on_alone(cluster: &mut TestCluster, left: usize, lost: &[usize]) {
     let lost: Vec<String> = lost.iter().map(usize::to_string).collect();
     let order = ["cluster", "recover", "--lost", &lost.join(",")];
-    // a node that was just killed may still count as one that answers
+    // A node that was just killed may still count as reachable.
     let plan = wait(PATIENCE, || {
         let plan = cluster.node(left).command([&order[..], &["--dry-run"]].concat())?;
         ensure!(plan.status.success(), "{}", String::from_utf8_lossy(&plan.stderr));
@@ -86,7 +88,8 @@ fn go_on_alone(cluster: &mut TestCluster, left: usize, lost: &[usize]) {
     assert!(again.contains("nothing stands still"), "{again}");
 }
 
-/// What node 2 says once node 1 is gone, which had all votes on store 1 and the directory.
+/// Checks the status on node 2 after the loss of node 1, which was the only voter of store 1 and of
+/// the directory.
 fn last_copies_are_named(cluster: &TestCluster) -> anyhow::Result<()> {
     let status = cluster.status(2)?;
     let domain = &status["domain_group"];
@@ -103,7 +106,8 @@ fn last_copies_are_named(cluster: &TestCluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Overwrites the begin of a database, as a disk that did not keep it. Without its log, which may have all of it still.
+/// Overwrites the start of a database, as a faulty disk might. The WAL is removed, because it could
+/// still hold all the data.
 fn damage(path: &std::path::Path) {
     let _ = std::fs::remove_file(format!("{}-wal", path.display()));
     let mut bytes = std::fs::read(path).unwrap();
@@ -153,7 +157,8 @@ fn of_two_nodes_the_one_that_is_left_goes_on_when_it_is_told_to() {
     }
     cluster.wait_until_whole().unwrap();
     cluster.kill(1).unwrap();
-    // Nobody can know here whether the other one is dead. What this node leads takes mail for the other's mailboxes, which waits.
+    // Node 2 cannot know whether node 1 is dead. The store that it leads accepts and queues mail
+    // for the mailboxes of node 1.
     deliver(&cluster, 2, "anna", "alone");
     let refusal = refused(cluster.node(2), &["cluster", "promote", "1", "2", "--yes"]);
     assert!(!refusal.is_empty());
@@ -165,7 +170,7 @@ fn of_two_nodes_the_one_that_is_left_goes_on_when_it_is_told_to() {
     }
     cluster.wait_until_delivered().unwrap();
     has(&cluster, 2, "anna", &["before", "alone", "after"]);
-    // the lost one finds that it was removed, whatever it has
+    // The lost node learns that it was removed, whatever data it has.
     assert!(cluster.restart(1).is_err() || cluster.node(1).wait_for_log(&["removed"]).is_ok());
     has(&cluster, 2, "anna", &["before", "alone", "after"]);
 }
@@ -187,7 +192,7 @@ fn a_mailbox_that_was_lost_with_its_store_begins_anew_in_the_one_that_it_came_fr
     cluster.move_mailbox("anna", 3).unwrap();
     has(&cluster, 1, "anna", &["before"]);
     cluster.kill(3).unwrap();
-    // what the dead node had is known although it does not answer
+    // The contents of the dead node are known although it is unreachable.
     let loss = "only replica of store 3 with 1 mailboxes: they would be lost";
     wait(PATIENCE, || {
         let refusal = refused(cluster.node(1), &["cluster", "remove", "3", "--yes"]);
@@ -223,7 +228,7 @@ fn one_of_three_goes_on_when_the_majority_is_lost_for_good() {
         deliver(&cluster, 3, user, "after");
         has(&cluster, 3, user, &["before", "after"]);
     }
-    // and it can grow again
+    // New nodes can join the recovered cluster.
     let number = cluster.add("main").unwrap();
     has(&cluster, number, "bob", &["before", "after"]);
 }
@@ -231,7 +236,7 @@ fn one_of_three_goes_on_when_the_majority_is_lost_for_good() {
 #[test]
 fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
     let mut cluster = TestCluster::start(3).unwrap();
-    // each node is the home of a mailbox
+    // Each node is the home of one mailbox.
     cluster.move_mailbox("chen", 2).unwrap();
     cluster.move_mailbox("bob", 3).unwrap();
     deliver(&cluster, 1, "bob", "before");
@@ -244,7 +249,7 @@ fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     assert_eq!(cluster.add_with("main", Some(code)).unwrap(), 4);
     has(&cluster, 4, "bob", &["before"]);
-    // it has to have answered for half a minute first
+    // The new node must first have been reachable for half a minute.
     wait(PATIENCE * 2, || {
         let stores = cluster.status(1)?["stores"].clone();
         let leads = |store: &&serde_json::Value| {
@@ -257,7 +262,8 @@ fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
     has(&cluster, 2, "bob", &["before"]);
 }
 
-/// Replaces the authority and waits until the former one is not trusted any more; `meanwhile` happens while it is being replaced.
+/// Rotates the cluster CA and waits until the old one is untrusted. `meanwhile` runs during the
+/// rotation.
 fn replace_authority(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut TestCluster)) {
     let fingerprint = |cluster: &TestCluster| -> anyhow::Result<(String, String)> {
         let authority = cluster.status(1)?["authority"].clone();
@@ -275,7 +281,7 @@ fn replace_authority(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut Test
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
 }
 
-/// Attack A40
+/// Attack A40.
 #[test]
 fn the_authority_is_replaced_to_its_end_while_clients_work_and_a_node_comes_and_goes() {
     let mut cluster = TestCluster::start(3).unwrap();
@@ -284,7 +290,7 @@ fn the_authority_is_replaced_to_its_end_while_clients_work_and_a_node_comes_and_
     load.wait_for(100, PATIENCE).unwrap();
     let began: Vec<_> = (1..=3).map(|number| cluster.node(number).log().len()).collect();
     replace_authority(&mut cluster, |_| load.wait_for(100, PATIENCE).unwrap());
-    // connections that rested on the former one are renewed within seconds
+    // Connections that were authenticated with the old CA are renewed within seconds.
     load.wait_for(400, PATIENCE).unwrap();
     let history = load.ledger().history();
     let deliveries = history.iter().filter(|one| matches!(one.op, Op::Deliver { .. }));
@@ -297,7 +303,7 @@ fn the_authority_is_replaced_to_its_end_while_clients_work_and_a_node_comes_and_
         assert_eq!(bad, None, "node {number}");
     }
 
-    // a node that is away holds it up, and comes back as if nothing had happened
+    // An offline node blocks the rotation, and rejoins normally when it restarts.
     cluster.stop(3).unwrap();
     load.refresh(&cluster);
     replace_authority(&mut cluster, |cluster| {
@@ -322,7 +328,7 @@ fn a_node_that_missed_a_new_authority_comes_back_with_a_code_and_everything_it_h
     cluster.wait_until_whole().unwrap();
     cluster.stop(3).unwrap();
     wait(PATIENCE, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
-    // the node that is away holds it up
+    // The offline node blocks the rotation, so `--finish` forces it.
     wait(PATIENCE, || {
         let output = cluster.node(1).command(["cluster", "rotate-ca", "--finish", "--yes"])?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -330,7 +336,7 @@ fn a_node_that_missed_a_new_authority_comes_back_with_a_code_and_everything_it_h
     })
     .unwrap();
     deliver(&cluster, 2, "anna", "meanwhile");
-    // it serves what it has, and says what to do
+    // The node serves its local data and reports how to rejoin.
     cluster.restart(3).unwrap();
     cluster.node(3).wait_for_log(&["authority", "posthouse join --again CODE"]).unwrap();
     for node in [1, 3] {
@@ -389,7 +395,7 @@ fn a_node_is_emptied_and_leaves_while_mail_flows() {
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    // an administrator thinks better of it, twice
+    // The administrator cancels twice: first the drain, then the leave.
     told(cluster.node(2), &["store", "undrain", "1", "--yes"]);
     told(cluster.node(1), &["cluster", "leave", "--yes"]);
     told(cluster.node(2), &["store", "undrain", "1", "--yes"]);

@@ -1,6 +1,7 @@
-//! A department gets another name in an OpenLDAP directory: that changes the names of everybody below and the time of nobody.
+//! Tests the rename of an organizational unit in OpenLDAP, which changes the DN of every entry
+//! below it but none of their modification times.
 //!
-//! Needs root: see `tests/lab/README.md`.
+//! Requires root; see `tests/lab/README.md`.
 
 use anyhow::Result;
 use posthouse_tests::{
@@ -42,7 +43,7 @@ fn whoever_is_in_a_renamed_branch_signs_on_at_once_and_is_in_the_groups_within_a
             "dn: ou=people,{base}\nchangetype: modrdn\nnewrdn: ou=staff\ndeleteoldrdn: 1\n\n"
         );
         lab.modify(&lab.corp, &rename).await?;
-        // Somebody who signed on before, and somebody who did not.
+        // John has logged in before, and Zoe has not.
         good("john", "right after it", &mut wrong)?;
         good("zoe", "right after it", &mut wrong)?;
         let refused = signs_on(&node, "john", "wrong")?.err();
@@ -50,7 +51,7 @@ fn whoever_is_in_a_renamed_branch_signs_on_at_once_and_is_in_the_groups_within_a
             format!("a wrong password: {refused:?}")
         });
 
-        // This server does not change members; an administrator does.
+        // This server does not update member DNs itself, so an administrator does.
         let members = format!(
             "dn: cn=sales,ou=groups,{base}\nchangetype: modify\nreplace: mail\n\
              mail: sales@example.test\n-\nreplace: member\n\

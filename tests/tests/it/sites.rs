@@ -1,5 +1,6 @@
-//! Two sites of three nodes each, 150 ms apart: people in a site do not notice the distance, each site works alone while the line
-//! between them is cut, and afterwards everything is there once.
+//! Tests two sites of three nodes each, with a round-trip time of 150 ms. Users are not affected by
+//! the latency, each site keeps working during a partition, and afterwards every message exists
+//! exactly once.
 
 use std::{
     process::Command,
@@ -20,18 +21,18 @@ use serde_json::Value;
 const PATIENCE: Duration = Duration::from_secs(60);
 const BERLIN: [usize; 3] = [1, 2, 3];
 const HAMBURG: [usize; 3] = [4, 5, 6];
-/// From one site to the other and back.
+/// The round-trip time between the sites.
 const ROUND_TRIP: Duration = Duration::from_millis(150);
-/// For how long nobody else may lead: many times what the groups wait for a leader.
+/// How long the leader must stay the same. This is many times the election timeout.
 const STEADY: Duration = Duration::from_secs(10);
 /// A setting that no client changes.
 const SETTING: &str = "ldap.time_limit_seconds";
 
-/// Who works in which site. The clients of the load use the first of each.
+/// The users of each site. The load clients use the first user of each.
 const BERLINERS: [&str; 2] = ["anna", "bob"];
 const HAMBURGERS: [&str; 2] = ["chen", "dora"];
 
-/// Changes the line between the sites.
+/// Sets the conditions of all links between the sites.
 fn line(cluster: &TestCluster, link: Link) {
     for one in BERLIN {
         HAMBURG.iter().for_each(|other| cluster.relay.set_both(one, *other, link));
@@ -50,7 +51,8 @@ fn is_in(site: &[usize], node: &Value) -> bool {
     node.as_u64().is_some_and(|node| site.contains(&(node as usize)))
 }
 
-/// Six nodes that joined by code over the slow line, with all copies of a store in one site, and people who work in each.
+/// Starts six nodes that join over the slow link. All replicas of a store are in one site, and each
+/// site has its own users.
 fn two_sites() -> TestCluster {
     let mut options = ClusterOptions::nodes(3);
     options.sites = vec!["berlin".to_owned(); 3];
@@ -64,7 +66,7 @@ fn two_sites() -> TestCluster {
     for site in ["hamburg", "hamburg", "berlin"] {
         cluster.add(site).unwrap();
     }
-    // somebody forgot to say where the last one stands
+    // The last node joined with the wrong site, which is corrected here.
     let set = ["cluster", "set-site", "6", "hamburg", "--yes"];
     wait(PATIENCE, || cluster.node(2).json(set)).unwrap();
     let store = wait(PATIENCE * 2, || settled(&cluster.status(1)?)).unwrap_or_else(|error| {
@@ -84,7 +86,8 @@ fn two_sites() -> TestCluster {
     cluster
 }
 
-/// Whether each store has its copies in the site of its home; a store of Hamburg.
+/// Checks that each store has its replicas in the site of its home node. Returns the id of a store
+/// in Hamburg.
 fn settled(status: &Value) -> Result<u64> {
     let voters = list(&status["domain_group"], "voters")?;
     let of_berlin = voters.iter().filter(|node| is_in(&BERLIN, node)).count();
@@ -107,7 +110,8 @@ fn delivered(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String
     reply
 }
 
-/// Somebody signs on and gets a message, by a node of the site.
+/// Measures how long a user takes to log in and receive a message through a node of the user's
+/// site.
 fn signs_on_and_gets_mail(cluster: &TestCluster, node: usize, user: &str, id: &str) -> Duration {
     let begin = Instant::now();
     let mut imap = Endpoint::of(cluster, node).unwrap().imap(user, PATIENCE).unwrap();
@@ -120,8 +124,9 @@ fn web(cluster: &TestCluster, node: usize) -> Web {
     Endpoint::of(cluster, node).unwrap().web(PATIENCE).unwrap()
 }
 
-/// Settings are changed from both sites for a while, and the same node leads the directory all the time. Before that its group may
-/// still find out how far the sites are from each other: then a leader hands over.
+/// Changes settings from both sites for a while, and checks that the directory's leader stays the
+/// same. The check is retried, because the leader may still change while the group measures the
+/// latency between the sites.
 fn one_node_leads_the_directory(cluster: &TestCluster) {
     let web = [web(cluster, 1), web(cluster, 4)];
     wait(PATIENCE, || {
@@ -140,7 +145,7 @@ fn one_node_leads_the_directory(cluster: &TestCluster) {
     .unwrap();
 }
 
-/// The people of the other site are in the address book of each node.
+/// Checks that a node's address book contains the users of both sites.
 fn finds_everybody(cluster: &TestCluster, node: usize) {
     let mut words = cluster.hosts.as_ref().unwrap().enter(node);
     let search = "ldapsearch -LLL -x -b  -H ldaps://127.0.0.1 -w";
@@ -154,7 +159,8 @@ fn finds_everybody(cluster: &TestCluster, node: usize) {
     }
 }
 
-/// What is only said, and refused, where the majority is not.
+/// Checks that the site without quorum rejects setting changes with a clear error, and that the
+/// other site accepts them.
 fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
     let hamburg = web(cluster, 4);
     wait(PATIENCE, || {
@@ -166,7 +172,7 @@ fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
     let output = cluster.node(6).command(["setting", "set", SETTING, "7"]).unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success() && said.contains("settings are read-only"), "{said}");
-    // the leader may have been on the other side: then the majority chooses one of its own first
+    // If the leader was in the other site, the nodes with quorum first have to elect a new one.
     wait(PATIENCE, || {
         let (status, text) = web(cluster, 1).set(SETTING, 8)?;
         ensure!(status == 200, "{status} {text}");
@@ -190,7 +196,8 @@ fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
     let load = Load::start(&cluster, options.clone()).unwrap();
     load.wait_for(50, PATIENCE).unwrap();
 
-    // Whatever waits for the other site stands still now: nobody knows yet that the line is cut.
+    // The partition has not been detected yet, so any operation that depends on the other site
+    // would hang.
     line(&cluster, Link::DARK);
     for (node, user, id) in [(5, "dora", "near-dora"), (2, "bob", "near-bob")] {
         let took = signs_on_and_gets_mail(&cluster, node, user, id);
@@ -210,7 +217,7 @@ fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
     load.wait_for(100, PATIENCE).unwrap();
 
     line(&cluster, far());
-    // nobody does anything
+    // The queued mail is delivered without any intervention.
     cluster.wait_for_inbox(2, "dora", &["near-dora", "all", "to-hamburg"]).unwrap();
     cluster.wait_for_inbox(5, "bob", &["near-bob", "all", "to-berlin"]).unwrap();
     wait(PATIENCE, || {
@@ -224,7 +231,7 @@ fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
     })
     .unwrap();
     let history = load.finish();
-    // every message is read, one after the other
+    // The latency is removed, because every message is then read sequentially.
     line(&cluster, Link::default());
     let (last, damaged) = last_views(&cluster, 1, &options.mailboxes).unwrap();
     let verdict = judge(&history, &last, &damaged);

@@ -1,4 +1,5 @@
-//! SMTP with clients, next hops and a DNS server that others wrote: swaks, smtplib, msmtp, smtp-source, smtp-sink, dnsmasq.
+//! Tests SMTP with third-party clients, next hops and a DNS server: swaks, smtplib, msmtp,
+//! smtp-source, smtp-sink and dnsmasq.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +20,7 @@ use posthouse_tests::{
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A process that ends with the test.
+/// A process that is killed when the test ends.
 struct Daemon(Child);
 
 impl Drop for Daemon {
@@ -46,8 +47,9 @@ fn wait_until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// [`wait_until`] with the log of the node where it is in vain. What was deferred because the machine is busy is
-/// tried again now and then: the schedule is not what these tests are about.
+/// Works like [`wait_until`], but prints the node's log on timeout. It periodically retries mail
+/// that was deferred because the machine is busy, since these tests do not cover the retry
+/// schedule.
 fn wait_at<T>(node: &TestNode, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     for round in 1.. {
@@ -63,7 +65,7 @@ fn wait_at<T>(node: &TestNode, what: &str, mut probe: impl FnMut() -> Option<T>)
     unreachable!("the loop has no end")
 }
 
-/// A port that is free on 127.0.0.2 and 127.0.0.3, for next hops.
+/// Returns a port for next hops that is free on both 127.0.0.2 and 127.0.0.3.
 fn remote_port() -> u16 {
     loop {
         let first = TcpListener::bind("127.0.0.2:0").unwrap();
@@ -74,7 +76,7 @@ fn remote_port() -> u16 {
     }
 }
 
-/// dnsmasq that knows only what it is told; the rest of `test` does not exist.
+/// Starts dnsmasq with only these records. All other names under `test` do not exist.
 fn dns(records: &[&str]) -> (Daemon, SocketAddr) {
     let address = free_dns_address().unwrap();
     let mut command = Command::new("dnsmasq");
@@ -92,7 +94,7 @@ fn dns(records: &[&str]) -> (Daemon, SocketAddr) {
     (daemon, address)
 }
 
-/// smtp-sink on `address`; each message that it takes becomes a file in `folder`.
+/// Starts smtp-sink on `address`. It writes each accepted message to a file in `folder`.
 fn sink(address: &str, port: u16, folder: &Path, options: &[&str]) -> Daemon {
     fs::create_dir_all(folder).unwrap();
     fs::set_permissions(folder, fs::Permissions::from_mode(0o777)).unwrap();
@@ -171,7 +173,7 @@ fn swaks(node: &TestNode, port: &str, options: &[&str]) -> Output {
     run(command.args(options))
 }
 
-/// A node that finds next hops by `records` and sends to `port`.
+/// Starts a node that resolves next hops from `records` and connects to them on `port`.
 fn node_with_dns(records: &[&str], port: u16) -> (TestNode, Daemon) {
     let (daemon, address) = dns(records);
     let node_toml = Some(format!("dns = '{address}'\n"));
@@ -186,7 +188,8 @@ fn swaks_delivers_and_is_refused_as_it_should_be() {
     let auth = ["--auth-user", "anna", "--auth-password", PASSWORD];
     let mail = ["--from", "anna@example.test", "--to", "bob@example.test"];
     let wrong = ["--auth-user", "anna", "--auth-password", "wrong"];
-    // port, options, part of what swaks prints, delivered
+    // Each case is the port, the options, an expected part of the swaks output, and whether the
+    // message is delivered.
     for (port, options, part, delivered) in [
         (
             "smtp",
@@ -352,7 +355,8 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
     let good = [&mail[..], &["--body", "first\\n.\\n..dots\\n"]].concat();
     let output = swaks(&node, "submissions", &good);
     assert!(output.status.success(), "{}", text(&output));
-    // swaks sends a file as it is with --no-data-fixup: bare LF, then a message that would be smuggled
+    // With --no-data-fixup, swaks sends the file unchanged: a bare LF, followed by an SMTP
+    // smuggling attempt.
     let raw = node.scratch().join("raw");
     let smuggled = "From: anna@example.test\r\nSubject: a\r\n\r\nx\n.\nMAIL FROM:<admin@example.test>\r\nRCPT TO:<victim@partner.test>\r\nDATA\r\nSubject: smuggled\r\n\r\nx\r\n.\r\n";
     fs::write(&raw, smuggled).unwrap();
@@ -369,7 +373,7 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
             .is_none()
             .then_some(())
     });
-    // a file is there before it is written
+    // The files are read again, because smtp-sink creates each one before it has written it.
     let mut files = captured(&folder);
     files.sort_by_key(|file| file.contains("smuggled"));
     assert_eq!((files.len(), count(&node, "bob")), (2, 2));
@@ -380,7 +384,7 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
         files[0]
     );
     assert!(files.iter().all(|file| !file.contains('\r') && !file.contains("Return-Path")));
-    // all of it is the text of one message, for those whom anna named
+    // The smuggled commands stay in the body of one message, which goes only to Anna's recipients.
     assert!(
         files[1].contains("X-Rcpt-Args: <friend@partner.test>")
             && files[1].contains(
@@ -539,7 +543,7 @@ fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
     }
 }
 
-/// Who got the messages with this subject at the old server.
+/// Returns the recipients for whom the old server received messages with this subject.
 fn got_there(folder: &Path, subject: &str) -> Vec<String> {
     let all =
         captured(folder).into_iter().filter(|text| text.contains(&format!("Subject: {subject}\n")));
@@ -559,7 +563,8 @@ fn both_servers_share_the_domain_until_the_last_person_is_switched() {
     let folder = node.scratch().join("old");
     let _old = sink("127.0.0.2", port, &folder, &[]);
     let migration = |words: &str| node.json(format!("migration {words}").split(' ')).unwrap();
-    // nobody has a password there, so no run connects: the way of mail does not hang on them
+    // No user has a password for the old server, so no migration run connects to it. Mail routing
+    // does not depend on the runs.
     migration(&format!("add old --imap 127.0.0.2:{port} --tls none"));
     migration("people old anna bob");
     let send = |port: &str, to: &str, more: &[&str]| {
@@ -569,7 +574,7 @@ fn both_servers_share_the_domain_until_the_last_person_is_switched() {
     let from_outside = |to: &str, subject: &str| {
         send("smtp", to, &["--from", "pal@old.test", "--h-Subject", subject])
     };
-    // once the spool is empty, nothing more can come
+    // Once the queue is empty, no further mail can arrive.
     let arrived = |subject: &str, there: &[&str], here: [usize; 3]| {
         let is_empty = |queue: serde_json::Value| {
             queue.get("items").unwrap_or(&queue).as_array().unwrap().is_empty()
@@ -599,7 +604,7 @@ fn both_servers_share_the_domain_until_the_last_person_is_switched() {
     assert_eq!(got_there(&folder, "alias"), ["anna", "bob"]);
     assert_eq!(got_there(&folder, "unknown"), ["stays-there"]);
 
-    // the old server forwards too early, and sends back what it got
+    // The old server starts forwarding too early, and sends back a message that it received.
     let got = captured(&folder).into_iter().find(|text| text.contains("Subject: own\n")).unwrap();
     let back = node.scratch().join("back");
     fs::write(&back, got).unwrap();
@@ -615,7 +620,7 @@ fn both_servers_share_the_domain_until_the_last_person_is_switched() {
     migration("switch old --domain example.test --no-wait");
     from_outside("team", "all are here");
     arrived("all are here", &[], [4, 1, 3]);
-    // nobody is left behind by a move that ends
+    // When the migration is removed, no user's mail is still routed to the old server.
     migration("switch old bob --back");
     migration("remove old");
     from_outside("bob", "over");

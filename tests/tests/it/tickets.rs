@@ -1,4 +1,5 @@
-//! Tickets of a real domain controller at real nodes: shown twice, to several nodes, at the wrong time (attacks A26 and A27).
+//! Tests tickets from a real domain controller on real nodes: replayed to the same node, replayed
+//! to other nodes, and presented at the wrong time (attacks A26 and A27).
 
 use std::{
     process::Stdio,
@@ -14,11 +15,11 @@ use posthouse_tests::{
 };
 
 const PATIENCE: Duration = Duration::from_secs(60);
-/// What a node says of a ticket that is good, and of nobody whom it knows.
+/// The failure reason for a valid ticket whose user is not mapped.
 const TAKEN: &str = "nobody in the directory is";
 const REPLAY: &str = "the authenticator was used before";
 
-/// Makes tokens as a client does: with the same ticket, and a new authenticator each time.
+/// Creates tokens as a client does, with the same ticket and a new authenticator each time.
 struct Client {
     lab: AdLab,
     runtime: tokio::runtime::Runtime,
@@ -33,7 +34,7 @@ impl Client {
         Ok(Self { lab, runtime, ccache })
     }
 
-    /// A first message of GSS-SPNEGO, in base64.
+    /// Returns an initial GSS-SPNEGO token in base64.
     fn token(&self) -> Result<String> {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py");
         let mut command = self.lab.exec("mail", "/usr/bin/python3");
@@ -45,7 +46,8 @@ impl Client {
     }
 }
 
-/// Shows a token to a node by IMAP; what the node's administrator reads about it, and how long the answer took.
+/// Presents a token to a node over IMAP. Returns the failure reason that the administrator sees,
+/// and the response time.
 fn show(node: &TestNode, token: &str) -> Result<(String, Duration)> {
     let mut imap = Lines::plain(node.port("imap"))?;
     imap.line()?;
@@ -79,7 +81,7 @@ fn an_authenticator_is_taken_once_by_three_nodes_together() {
         })
         .unwrap();
     }
-    // The same node, and the others; whoever has taken it.
+    // Whichever node accepted the token first, every node detects the replay.
     for taker in 1..=3 {
         let token = client.token().unwrap();
         let (reason, _) = show(cluster.node(taker), &token).unwrap();
@@ -89,7 +91,8 @@ fn an_authenticator_is_taken_once_by_three_nodes_together() {
             assert_eq!(reason, REPLAY, "node {taker} had it, shown to node {number}");
         }
     }
-    // What it costs: the answer to a new authenticator waits for a majority, that to a known one does not.
+    // The response to a new authenticator waits for quorum, and the response to a known one does
+    // not. Both latencies are printed.
     let mut new: Vec<_> = (0..9).map(|_| client.token().unwrap()).collect();
     let mut took: Vec<_> =
         new.iter().map(|token| show(cluster.node(2), token).unwrap().1).collect();
@@ -99,7 +102,8 @@ fn an_authenticator_is_taken_once_by_three_nodes_together() {
     known.sort();
     println!("a new authenticator: {:?}, a known one on another node: {:?}", took[4], known[4]);
 
-    // A node without the others takes tickets, says so, and tells them later.
+    // A partitioned node accepts tickets, logs a warning, and replicates the used authenticators
+    // later.
     cluster.cut(&[3]);
     wait(PATIENCE, || {
         let status = cluster.node(3).json(["cluster", "status"]);

@@ -1,4 +1,4 @@
-//! Updates of the nodes of a cluster, one after the other. Their machines are played: `make image-test` has real ones.
+//! Tests rolling updates of a cluster with fake appliances. `make image-test` uses real ones.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// An update that takes several parts and pieces.
+/// Writes an update file that is large enough to be transferred in several chunks.
 fn update(folder: &Path, version: &str) -> (String, Vec<u8>) {
     let mut content = format!("{version}\n").into_bytes();
     content.extend((0..2_500_000_u32).map(|number| (number % 251) as u8));
@@ -31,7 +31,7 @@ fn round(cluster: &TestCluster, node: usize) -> Result<Value> {
     Ok(cluster.node(node).json(["update", "cluster", "status"])?["round"].clone())
 }
 
-/// Does what a machine does when its node wants it to start again.
+/// Waits until the node requests a reboot, and simulates it.
 fn boot(cluster: &mut TestCluster, machine: &FakeMachine, node: usize) {
     machine.wait_for_restart(PATIENCE).unwrap_or_else(|error| {
         panic!("node {node}: {error}\n{:#}", round(cluster, 1).unwrap_or_default())
@@ -58,7 +58,7 @@ fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
     let told = refused(cluster.node(1), &[&start[..], &[nonsense.to_str().unwrap()]].concat());
     assert!(told.contains("not an update"), "{told}");
 
-    // node 2 is the first, and does not like it
+    // Node 2 is updated first, and the release fails its trial there.
     let (bad, _) = update(folder.path(), "1.1.0");
     machines[1].refuse("1.1.0");
     cluster.node(1).json([&start[..], &[&bad]].concat()).unwrap();
@@ -73,7 +73,8 @@ fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
     assert_eq!(versions(), ["1.0.0"; 3]);
     assert!(machines[2].state().content.is_empty(), "node 3 was not to be touched");
 
-    // the next one is good: the node that leads is the last, and finds its way after its own start
+    // The next release works. The leader is updated last, and finishes the rollout after its own
+    // restart.
     let (good, content) = update(folder.path(), "1.2.0");
     cluster.node(1).json([&start[..], &[&good]].concat()).unwrap();
     for node in [2, 3, 1] {

@@ -1,4 +1,4 @@
-//! Programs of different versions on one data folder, and in one cluster.
+//! Tests different releases on one data directory and in one cluster.
 
 use std::{
     fs,
@@ -16,8 +16,9 @@ use posthouse_tests::{
     wire::{Imap, Smtp},
 };
 
-/// The data folder of a node of level 1 (the last program before clusters) that was killed while it ran: anna has 20
-/// messages in INBOX, five of them seen, and one in Work; some of it only in the log.
+/// The data directory of a level 1 node (the last release without clustering) that was killed while
+/// it ran. Anna has 20 messages in INBOX, five of them seen, and one in Work. Some of the data is
+/// only in the log.
 const LEVEL_1: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/level-1-node.tar.gz");
 
 fn unpack(into: &Path) -> Result<()> {
@@ -41,13 +42,14 @@ fn check_mail(node: &TestNode) -> Result<()> {
     Ok(())
 }
 
-/// An event that anna stores by one node comes into the calendar of her guest, as another one shows it.
+/// Checks that an event that Anna stores through one node appears in her attendee's calendar on
+/// another node.
 fn check_calendars(into: &TestNode, from: &TestNode, guest: &str) -> Result<()> {
     let lines = format!(
         "SUMMARY:After the update\r\nDTSTART:20990105T090000Z\r\nORGANIZER:mailto:anna@example.test\r\n\
          ATTENDEE;PARTSTAT=NEEDS-ACTION:mailto:{guest}@example.test"
     );
-    // the level rises a moment after the start
+    // The level rises shortly after the start.
     let anna = wait(PATIENCE, || Dav::new(into, Vec::new(), "anna"))?;
     anna.put("after", &event("after", &lines))?;
     for user in ["anna", guest] {
@@ -92,7 +94,7 @@ fn an_older_program_does_not_touch_what_a_newer_one_wrote() -> Result<()> {
     node.spawn()
 }
 
-/// Makes nodes act as the program before moves of mailboxes did.
+/// Makes a node behave like the last release without mailbox moves.
 const PREVIOUS: &str = "max_level = 2\n";
 
 fn level(cluster: &TestCluster) -> Result<u64> {
@@ -100,7 +102,7 @@ fn level(cluster: &TestCluster) -> Result<u64> {
     status["domain_group"]["level"].as_u64().context("no level")
 }
 
-/// Stops a node and starts it with the new program, or the previous one.
+/// Restarts a node as the current or the previous release.
 fn change_program(cluster: &mut TestCluster, number: usize, previous: bool) -> Result<()> {
     cluster.stop(number)?;
     let path = cluster.node(number).data().join("node.toml");

@@ -1,4 +1,4 @@
-//! Rules that keep the test build short.
+//! Checks the workspace rules that keep the test build fast.
 
 use cargo_metadata::{Dependency, MetadataCommand, Package};
 
@@ -9,7 +9,7 @@ fn packages() -> Vec<Package> {
     MetadataCommand::new().no_deps().exec().unwrap().packages
 }
 
-/// Whether `listed` enables everything that `wanted` enables.
+/// Returns whether `listed` enables everything that `wanted` enables.
 fn covers(listed: &Dependency, wanted: &Dependency) -> bool {
     (&listed.name, &listed.req) == (&wanted.name, &wanted.req)
         && (listed.uses_default_features || !wanted.uses_default_features)

@@ -1,4 +1,4 @@
-//! What a session was begun with.
+//! Checks whether the grant of an open session is still valid.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -13,37 +13,39 @@ use crate::{
     identity::{openable, usable},
 };
 
-/// Why a session ends that was rightly begun.
+/// The reason why an authenticated session is ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Ended {
-    /// There is no such account any more.
+    /// The account was deleted.
     #[error("the account was removed")]
     Removed,
-    /// Disabled here or in the directory; the cause.
+    /// The account was disabled, locally or in the external directory, for the given cause.
     #[error("the account is disabled: {0}")]
     Disabled(String),
-    /// Its time is over.
+    /// The account has expired.
     #[error("the account has expired")]
     Expired,
-    /// The password was changed since.
+    /// The password was changed after the login.
     #[error("the password was changed")]
     PasswordChanged,
-    /// The application password that the session was begun with was taken back.
+    /// The app password or registered certificate used for the login was revoked.
     #[error("the application password was taken back")]
     CredentialRevoked,
-    /// All sessions were ended by the user or an administrator.
+    /// The user or an administrator ended all sessions.
     #[error("all sessions of the account were ended")]
     SignedOut,
-    /// A rule forbids the service from this address.
+    /// An access rule denies the service from this address.
     #[error("the service is not allowed from this address any more")]
     NotAllowedHere,
-    /// The service account that acts here may not act as others any more, or its own sign-on counts no longer.
+    /// The proxy user has lost the right to act as this user, or its own credentials have become
+    /// invalid.
     #[error("the service account may not act as somebody else any more")]
     ProxyRevoked,
 }
 
 impl Ended {
-    /// What the client is told with the good-bye: the user may know why, but not what an administrator wrote.
+    /// Returns the message sent to the client on disconnect. It gives the reason but omits any text
+    /// written by an administrator.
     pub fn public(&self) -> &'static str {
         match self {
             Self::Removed | Self::Disabled(_) => "the account is no longer enabled",
@@ -58,7 +60,8 @@ impl Ended {
 }
 
 impl Ground {
-    /// The account, if a session that was begun with this grant may go on. `place`: rules, service and address.
+    /// Returns the account if a session with this grant may continue. `access` holds the access
+    /// rules, the service and the client address.
     pub(crate) fn judge(
         &self,
         grant: &Grant,
@@ -77,7 +80,7 @@ impl Ground {
         Ok(account)
     }
 
-    /// The account, if it may be used and what proved it still counts.
+    /// Returns the account if it is usable and the credentials of the grant are still valid.
     fn still_proven(&self, grant: &Grant) -> Result<Arc<Account>, Ended> {
         let account = self.people.account(grant.account).ok_or(Ended::Removed)?;
         let may_go_on = if grant.acting.is_some() { openable } else { usable };
@@ -103,7 +106,7 @@ impl Ground {
         Ok(account)
     }
 
-    /// The change that ends all sessions of an account.
+    /// Returns the change that ends all sessions of an account.
     pub(crate) fn next_epoch(&self, account: AccountId) -> Option<Change> {
         let before: Epoch = self.credential(account, fixed::SESSIONS).unwrap_or_default();
         put(account, fixed::SESSIONS, Some(&before.next()))

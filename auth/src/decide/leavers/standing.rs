@@ -1,5 +1,5 @@
-//! Looks at all open sessions of a node whenever something changes that they depend on, and every few seconds for what only
-//! time changes.
+//! Revalidates the open sessions of a node after every relevant directory update, and every few
+//! seconds to catch expiry.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -18,9 +18,9 @@ use tokio::sync::{
 use super::Ended;
 use crate::{Service, decide::admission::Admission, grant::Grant};
 
-/// How often all sessions are looked at: accounts expire by the clock alone.
+/// The interval between checks of all sessions. Accounts can expire without a directory update.
 const LOOK: Duration = Duration::from_secs(5);
-/// Updates that come within this time are one.
+/// Updates that arrive within this time trigger a single check.
 const COALESCE: Duration = Duration::from_millis(100);
 
 struct Watched {
@@ -30,14 +30,14 @@ struct Watched {
     ended: watch::Sender<Option<Ended>>,
 }
 
-/// The right of one open session to go on. Dropped with the session.
+/// A handle that reports when an open session must end. It is dropped with the session.
 pub struct Standing {
     watched: Arc<Watched>,
     leavers: Weak<Leavers>,
 }
 
 impl Standing {
-    /// Waits until the session must end, and says why. Safe to drop and call again.
+    /// Waits until the session must end and returns the reason. This method is cancellation safe.
     pub async fn ended(&self) -> Ended {
         let mut ended = self.watched.ended.subscribe();
         loop {
@@ -50,12 +50,13 @@ impl Standing {
         }
     }
 
-    /// Why the session must end, if that was found already: costs next to nothing.
+    /// Returns the reason if the monitor has already found that the session must end. This call is
+    /// very cheap.
     pub fn over(&self) -> Option<Ended> {
         self.watched.ended.borrow().clone()
     }
 
-    /// Whether the session may go on, as of now.
+    /// Revalidates the session now.
     pub fn check(&self) -> Result<(), Ended> {
         if let Some(cause) = self.over() {
             return Err(cause);
@@ -66,7 +67,7 @@ impl Standing {
     }
 }
 
-/// All open sessions of a node; those of who acts as somebody else stand with both.
+/// The open sessions of a node, by account. A proxy session is listed under both accounts.
 #[derive(Default)]
 struct Watchers(Mutex<HashMap<AccountId, Vec<Weak<Watched>>>>);
 
@@ -89,7 +90,7 @@ impl Watchers {
     }
 }
 
-/// Looks after the open sessions of a node.
+/// Monitors the open sessions of a node.
 pub(crate) struct Leavers {
     admission: Arc<Admission>,
     watchers: Watchers,
@@ -100,7 +101,7 @@ impl Leavers {
         Self { admission, watchers: Watchers::default() }
     }
 
-    /// Watches over a session from now on.
+    /// Starts monitoring a session.
     pub(crate) fn watch(
         self: &Arc<Self>,
         grant: Grant,
@@ -118,14 +119,14 @@ impl Leavers {
         }
         drop(watchers);
         let standing = Standing { watched, leavers: Arc::downgrade(self) };
-        // something may have changed between the sign-on and now
+        // The account may have changed between the login and this call.
         if let Err(cause) = standing.check() {
             standing.watched.ended.send_replace(Some(cause));
         }
         standing
     }
 
-    /// Ends what must end, of one account or of all.
+    /// Ends the invalid sessions of one account, or of all accounts if `account` is `None`.
     fn look(&self, account: Option<AccountId>) {
         let sessions = self.watchers.of(account);
         if sessions.is_empty() {
@@ -148,7 +149,7 @@ impl Leavers {
         }
     }
 
-    /// Logs that sessions ended, and why, here and in the audit log.
+    /// Reports ended sessions and the reason in the server log and the audit log.
     fn tell(&self, account: AccountId, cause: &Ended, services: &[Service]) {
         let name =
             self.admission.ground.people.account(account).map(|account| account.name.clone());
@@ -181,7 +182,7 @@ impl Leavers {
     }
 }
 
-/// What of the directory's updates concerns sessions.
+/// The accounts whose sessions a directory update can affect.
 enum Concern {
     One(AccountId),
     All,
@@ -198,7 +199,7 @@ fn concern(update: Result<Update, RecvError>) -> Option<Concern> {
     })
 }
 
-/// Watches over sessions until the authenticator is dropped.
+/// Monitors sessions until the authenticator is dropped.
 pub(crate) async fn follow(leavers: Weak<Leavers>, mut updates: broadcast::Receiver<Update>) {
     let mut tick = tokio::time::interval(LOOK);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! Who is put out, and when.
+//! Tests of when open sessions are ended.
 
 use std::{sync::Arc, time::Duration};
 
@@ -90,7 +90,7 @@ async fn all_sessions_can_be_ended_at_once_and_new_ones_begun() {
 
     let again = auth.password("anna", "correct horse", &from).await.unwrap();
     assert_eq!(auth.watch(&again, &from).check(), Ok(()));
-    // one that was watched over too late is put out at once
+    // A session that is registered after the sign-out ends immediately.
     let late = auth.watch(&identity, &from);
     assert_eq!(timeout(SOON, late.ended()).await, Ok(Ended::SignedOut));
 }

@@ -1,8 +1,9 @@
-//! Failures that all nodes know of, so that guesses at several nodes count together.
+//! Cluster-wide failure counts, so that guesses spread over several nodes add up.
 //!
-//! A node tells the others in steps of a fifth of the limit, and not more than some in a second, whoever guesses: a flood of failures
-//! does not become a flood of writes. Each step takes a place of its own for the length of the window. What could not be told counts
-//! where it was seen.
+//! A node publishes failures in increments of a fifth of the limit, and at a limited rate across
+//! all subjects, so a flood of failures does not cause a flood of writes. Each increment occupies
+//! its own slot for the length of the window. Failures that cannot be published count on the node
+//! that saw them.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -19,20 +20,23 @@ use super::Subject;
 use crate::people::People;
 
 const SPACE: &str = "failures";
-/// Steps to the limit.
+/// The number of increments that add up to the lockout limit.
 const STEPS: u64 = 5;
-/// Places of one subject: nodes may tell at the same time.
+/// The number of slots per subject. Several nodes may publish at the same time.
 const PLACES: u8 = 8;
-/// After each write.
+/// The delay after each write.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Most steps that wait to be told; beyond, failures count where they were seen.
+/// The maximum number of queued increments. Further failures count on this node only.
 const MAX_WAITING: usize = 1_024;
-/// Most steps that are remembered as forgiven while the directory still has them.
+/// The maximum number of cancelled increments that are remembered while the directory still holds
+/// them.
 const MAX_FORGIVEN: usize = 65_536;
-/// Maximum number of subjects with unwritten steps. Beyond it, the caller keeps counting failures itself.
+/// The maximum number of subjects with unwritten increments. Beyond it, the caller keeps counting
+/// failures itself.
 const MAX_UNWRITTEN: usize = 1_024;
 
-/// A step. The tag is random: it is counted once while it is under way.
+/// A published batch of failures. The random tag prevents it from being counted twice while it is
+/// in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Told {
     tag: u64,
@@ -53,11 +57,12 @@ impl Told {
 
 #[derive(Default)]
 struct State {
-    /// Steps that the directory may not have yet.
+    /// Increments that the directory may not have yet.
     under_way: HashMap<Subject, Vec<Told>>,
-    /// Steps that could not be written, for example on a full disk. Each counts on this node until its expiry time.
+    /// Increments that could not be written, for example on a full disk. Each counts on this node
+    /// until its expiry time.
     unwritten: HashMap<Subject, Vec<(Told, Timestamp)>>,
-    /// Tags of steps that count no longer, though the directory may still have them.
+    /// The tags of increments that were reset but may still be in the directory.
     forgiven: HashSet<u64>,
 }
 
@@ -66,7 +71,8 @@ impl State {
         self.under_way.get(&subject).is_some_and(|steps| steps.contains(&told))
     }
 
-    /// A step is written, or never will be. False: it was forgiven meanwhile.
+    /// Removes an increment from the in-flight set after its write has succeeded or failed. Returns
+    /// `false` if it was reset in the meantime.
     fn arrived(&mut self, subject: Subject, told: Told) -> bool {
         let Some(steps) = self.under_way.get_mut(&subject) else { return false };
         let before = steps.len();
@@ -81,20 +87,20 @@ impl State {
 
 type Waiting = (Subject, Told, Timestamp);
 
-/// What all nodes have counted.
+/// The failure counts that are shared by all nodes.
 pub(super) struct Shared {
     people: Arc<dyn People>,
     state: Arc<Mutex<State>>,
     queue: mpsc::Sender<Waiting>,
 }
 
-/// Failures that are told at a time.
+/// Returns the number of failures in one increment.
 pub(super) fn step(limit: u64) -> u64 {
     limit.div_ceil(STEPS).max(1)
 }
 
 impl Shared {
-    /// Starts the task that tells; it ends when this is dropped.
+    /// Spawns the publishing task. The task ends when this value is dropped.
     pub(super) fn new(people: Arc<dyn People>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
         let state = Arc::new(Mutex::new(State::default()));
@@ -102,7 +108,7 @@ impl Shared {
         Self { people, state, queue }
     }
 
-    /// Failures of all nodes, as far as they were told.
+    /// Returns the number of failures that all nodes have published for a subject.
     pub(super) fn count(&self, subject: Subject, now: Timestamp) -> u64 {
         let written = written(&*self.people, subject);
         let mut state = self.state.lock();
@@ -118,7 +124,7 @@ impl Shared {
         sum + here.filter(|told| !known(told)).map(|told| told.weight).sum::<u64>()
     }
 
-    /// Tells the others. False: it cannot be done now.
+    /// Queues an increment for publication. Returns `false` if that is not possible now.
     pub(super) fn tell(&self, subject: Subject, weight: u64, until: Timestamp) -> bool {
         if !self.people.can_change() {
             return false;
@@ -133,7 +139,8 @@ impl Shared {
         sent
     }
 
-    /// Earlier failures count no longer here. The change that says so to the others, if they have heard of any.
+    /// Resets a subject's failures on this node. Returns the change that resets them on the other
+    /// nodes, if any were published.
     pub(super) fn forgive(&self, subject: Subject) -> Option<Change> {
         let written = written(&*self.people, subject);
         let mut state = self.state.lock();
@@ -147,7 +154,7 @@ impl Shared {
         (!gone.is_empty()).then_some(Change::All(gone))
     }
 
-    /// Whether everything was told that there is to tell.
+    /// Returns whether no increment is in flight.
     #[cfg(test)]
     pub(super) fn is_settled(&self) -> bool {
         self.state.lock().under_way.is_empty()
@@ -189,7 +196,7 @@ async fn tell_all(
         if !state.lock().is_under_way(subject, told) {
             continue;
         }
-        // once it is written, the index here shows it
+        // Once the write completes, the increment is visible in the local index.
         let key = write(&*people, subject, told, until).await;
         let counts = {
             let mut state = state.lock();
@@ -206,7 +213,8 @@ async fn tell_all(
     }
 }
 
-/// Takes a free place. `None`: there is none, or no majority.
+/// Writes an increment to a free slot and returns its key. Returns `None` if no slot is free or the
+/// write fails, for example without a quorum.
 async fn write(
     people: &dyn People,
     subject: Subject,
@@ -220,7 +228,7 @@ async fn write(
         }
         match people.change(actor(), put(key.clone(), Some(told.to_bytes()), until)).await {
             Ok(()) => return Some(key),
-            // another node was faster
+            // Another node took the slot first.
             Err(ChangeError::Refused(_)) => {}
             Err(error) => {
                 tracing::debug!(target: "debug", %error, "failures were not told to other nodes");

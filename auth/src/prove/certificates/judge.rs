@@ -1,4 +1,4 @@
-//! Whether a client's certificate is to be believed, and of whom it is.
+//! Validates a client certificate and maps it to an account.
 
 use std::sync::Arc;
 
@@ -16,12 +16,13 @@ use x509_parser::{
 
 use crate::{ClientChain, Reason, people::People};
 
-/// OID of a user principal name among the other names of a certificate, as Active Directory writes it: 1.3.6.1.4.1.311.20.2.3.
+/// The OID of the user principal name that Active Directory puts in an `otherName` of the subject
+/// alternative names.
 const UPN: &str = "1.3.6.1.4.1.311.20.2.3";
-/// Most names of a certificate that are looked at.
+/// The maximum number of subject alternative names that are examined.
 const MAX_NAMES: usize = 32;
 
-/// Authorities whose certificates say who somebody is.
+/// Verifies client certificates against the trusted CAs.
 pub(crate) struct Authorities {
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
 }
@@ -39,8 +40,9 @@ impl Authorities {
         Ok(Self { verifier })
     }
 
-    /// Checks the chain up to an authority, times, and that it was made for clients: a certificate that does not say what for
-    /// (RFC 5280 §4.2.1.12) could be one for signing mail.
+    /// Verifies the chain, the validity period and the client authentication usage. A certificate
+    /// without extended key usage (RFC 5280 §4.2.1.12) is rejected, because it could be meant for
+    /// signing mail.
     pub(super) fn check(&self, chain: &ClientChain, now: Timestamp) -> Result<(), Reason> {
         let (own, others) = chain.split().ok_or_else(|| refused("there is none"))?;
         let now = UnixTime::since_unix_epoch(std::time::Duration::from_millis(now.0));
@@ -53,7 +55,8 @@ impl Authorities {
     }
 }
 
-/// The account that the names of a certificate stand for. Several names may stand for one, and never for two.
+/// Returns the account that the certificate's names identify. Several names may map to one account,
+/// but names of different accounts are an error.
 pub(super) fn named(people: &dyn People, own: &CertificateDer<'_>) -> Result<Arc<Account>, Reason> {
     let certificate = parse(own)?;
     let mut found: Option<Arc<Account>> = None;
@@ -73,7 +76,7 @@ pub(super) fn named(people: &dyn People, own: &CertificateDer<'_>) -> Result<Arc
     found.ok_or_else(|| Reason::NotMapped(crate::reason::escaped(&names)))
 }
 
-/// Whether it is valid now, for certificates that are believed without an authority.
+/// Checks the validity period of a certificate that is trusted without a CA.
 pub(super) fn check_time(own: &CertificateDer<'_>, now: Timestamp) -> Result<(), Reason> {
     let certificate = parse(own)?;
     let (seconds, validity) = ((now.0 / 1_000) as i64, certificate.validity());
@@ -83,12 +86,12 @@ pub(super) fn check_time(own: &CertificateDer<'_>, now: Timestamp) -> Result<(),
     Ok(())
 }
 
-/// What people want to know of a certificate.
+/// The certificate fields that are shown to users.
 pub(super) struct Facts {
     pub(super) subject: String,
-    /// Until when it is good, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub(super) ends: u64,
-    /// Whether it is that of an authority.
+    /// Whether this is a CA certificate.
     pub(super) authority: bool,
 }
 
@@ -106,7 +109,7 @@ fn parse<'a>(own: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Reason>
     }
 }
 
-/// What a name in a certificate is.
+/// The type of a subject alternative name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NameKind {
     Address,
@@ -114,8 +117,9 @@ enum NameKind {
 }
 
 impl NameKind {
-    /// The UPN of a user of a directory is no mail address: whoever may write UPNs there could give somebody else's address to
-    /// anybody.
+    /// Returns whether a name of this type may identify the account. A mapped user's UPN must not
+    /// match by mail address, because anyone who can edit UPNs in the directory could then
+    /// impersonate the owner of any address.
     fn fits(self, name: &str, account: &Account) -> bool {
         let has =
             || account.user().is_some_and(|user| user.login_names.contains(&name::fold(name)));
@@ -123,7 +127,7 @@ impl NameKind {
     }
 }
 
-/// UPN and addresses (RFC 5280 §4.2.1.6).
+/// Returns the UPNs and mail addresses among the subject alternative names (RFC 5280 §4.2.1.6).
 fn names(certificate: &X509Certificate<'_>) -> Vec<(String, NameKind)> {
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
     let name = |name: &GeneralName<'_>| match name {
@@ -136,7 +140,7 @@ fn names(certificate: &X509Certificate<'_>) -> Vec<(String, NameKind)> {
     names.value.general_names.iter().take(MAX_NAMES).filter_map(name).collect()
 }
 
-/// `[0] EXPLICIT UTF8String`, or the string alone where the tag was taken off before.
+/// Parses `[0] EXPLICIT UTF8String`, or the bare string if the tag has already been removed.
 fn utf8_string(value: &[u8]) -> Option<String> {
     const UTF8_STRING: u8 = 0x0c;
     let mut reader = crate::der::Reader(value);

@@ -1,4 +1,5 @@
-//! Certificates that are registered for users: documents of the account that hold a fingerprint.
+//! Certificates that are registered for users. Each is a credential document that holds a
+//! fingerprint.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -13,14 +14,14 @@ use serde::{Deserialize, Serialize};
 use super::{Certificates, judge};
 use crate::{CredentialId, Reason, credential, people::People};
 
-/// Says which kind of credential a document is.
+/// The type tag that identifies a credential document as a certificate.
 const KIND: &str = "certificate";
-/// Longest name that somebody gives to a certificate, in characters.
+/// The maximum length of a certificate's label, in characters.
 const MAX_LABEL: usize = 100;
-/// Most certificates of one account.
+/// The maximum number of certificates per account.
 const MAX_PER_ACCOUNT: usize = 20;
 
-/// SHA-256 of a certificate.
+/// The SHA-256 fingerprint of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Fingerprint([u8; 32]);
 
@@ -35,7 +36,7 @@ impl Fingerprint {
         STANDARD.encode(self.0)
     }
 
-    /// As tools show it: hexadecimal digits with colons.
+    /// Formats the fingerprint as colon-separated hexadecimal, as common tools do.
     pub(super) fn hexadecimal(&self) -> String {
         digits(&self.0)
     }
@@ -46,20 +47,20 @@ fn digits(bytes: &[u8]) -> String {
     digits.join(":")
 }
 
-/// A certificate that a user may sign on with.
+/// A certificate with which a user may authenticate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RegisteredCertificate {
     kind: String,
-    /// SHA-256 in base64.
+    /// The SHA-256 fingerprint in base64.
     fingerprint: String,
-    /// What its owner calls it.
+    /// The label chosen by the owner.
     pub label: String,
-    /// Its subject.
+    /// The subject name.
     pub subject: String,
-    /// When it was registered, in milliseconds since 1970.
+    /// The registration time, in milliseconds since the Unix epoch.
     pub registered: u64,
-    /// Until when it is good; missing where an older program registered it.
+    /// The expiry time. It is missing if an older release registered the certificate.
     pub ends: Option<u64>,
 }
 
@@ -68,33 +69,34 @@ impl RegisteredCertificate {
         self.kind == KIND && self.fingerprint == fingerprint.text()
     }
 
-    /// SHA-256 in hexadecimal digits.
+    /// Returns the SHA-256 fingerprint in hexadecimal.
     pub fn fingerprint(&self) -> String {
         digits(&STANDARD.decode(&self.fingerprint).unwrap_or_default())
     }
 }
 
-/// Who registers a certificate.
+/// The role of the user who registers a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Registrar {
-    /// The user himself.
+    /// The owner of the account.
     Owner,
-    /// Somebody who may change the account.
+    /// An administrator who may modify the account.
     Administrator,
 }
 
-/// All fingerprints, as of the last change.
+/// A cache of all registered fingerprints, which is invalidated when credentials change.
 #[derive(Default)]
 pub(super) struct Registry(Mutex<Remembered>);
 
 #[derive(Default)]
 struct Remembered {
     known: Option<Arc<Known>>,
-    /// Counts how often they were forgotten.
+    /// The number of invalidations so far.
     changes: u64,
 }
 
-/// `None`: registered for several accounts, which two administrators can bring about at the same time. It is nobody's then.
+/// Maps fingerprints to credentials. `None` marks a certificate that is registered for several
+/// accounts, which concurrent registrations can cause. Such a certificate authenticates nobody.
 type Known = HashMap<String, Option<(AccountId, CredentialId)>>;
 
 impl Registry {
@@ -125,7 +127,7 @@ impl Registry {
     }
 }
 
-/// Certificates among the credentials whose keys begin with `prefix`.
+/// Returns the certificates among the credentials whose keys begin with `prefix`.
 fn registered(
     people: &dyn People,
     prefix: &[u8],
@@ -153,28 +155,30 @@ fn read(people: &dyn People) -> Known {
     known
 }
 
-/// Whether a document is a certificate, and not another kind of credential.
+/// Returns whether a credential document is a registered certificate.
 pub(crate) fn is_certificate(text: &str) -> bool {
     serde_json::from_str::<RegisteredCertificate>(text).is_ok_and(|kept| kept.kind == KIND)
 }
 
 impl Certificates {
-    /// Registered certificates of an account.
+    /// Returns the registered certificates of an account.
     pub(crate) fn of(&self, account: AccountId) -> Vec<(CredentialId, RegisteredCertificate)> {
         let of = registered(&*self.ground.people, account.0.as_bytes());
         of.map(|((_, id), kept)| (id, kept)).collect()
     }
 
-    /// Registered certificates of all accounts.
+    /// Returns the registered certificates of all accounts.
     pub(crate) fn all(&self) -> Vec<((AccountId, CredentialId), RegisteredCertificate)> {
         registered(&*self.ground.people, &[]).collect()
     }
 
-    /// Registers a certificate (PEM or DER) for an account: whoever has its key can sign on as that account from now on.
+    /// Registers a certificate (PEM or DER) for an account. Anyone who holds its private key can
+    /// then authenticate as that account.
     ///
-    /// Certificates are public, and nobody proves here that he has the key: one that names somebody else is refused whoever asks, and one that
-    /// names nobody is taken from an administrator only. Otherwise a user could take those of others for his own account, and their mail
-    /// programs would find themselves in his mailbox.
+    /// Certificates are public, and registration does not prove possession of the key. A
+    /// certificate that names another user is therefore always rejected, and only an administrator
+    /// may register one that names no user. Otherwise a user could register other users'
+    /// certificates, and their mail clients would be logged in to that user's mailbox.
     pub(crate) async fn register(
         &self,
         actor: Actor,
@@ -223,7 +227,8 @@ impl Certificates {
         Ok(id)
     }
 
-    /// Takes a registered certificate back; sessions that were begun with it end. False if there is none of that id.
+    /// Removes a registered certificate and ends the sessions that were authenticated with it.
+    /// Returns `false` if the id is unknown.
     pub(crate) async fn remove(
         &self,
         actor: Actor,

@@ -1,4 +1,4 @@
-//! Certificates of an authority, registered ones, and what is refused.
+//! Tests of CA-issued and registered client certificates.
 
 use std::sync::Arc;
 
@@ -133,7 +133,7 @@ async fn a_certificate_of_an_authority_signs_on_whom_it_names() {
     for authzid in ["bert", "a\0b"] {
         assert!(sign_on(&auth, &anna, authzid).await.is_err(), "{authzid}");
     }
-    // what is not a certificate at all ends the same way
+    // Bytes that are not a certificate are also rejected.
     let junk = CertificateDer::from(vec![0x30, 0x82, 0xff, 0xff]);
     assert!(sign_on(&auth, &junk, "").await.is_err());
 
@@ -217,7 +217,7 @@ async fn a_certificate_that_two_accounts_have_is_nobodys() {
     let actor = || Actor::System("test".into());
     let id = auth.register_certificate(actor(), anna, own.der(), "", ADMIN).await.unwrap();
     assert_eq!(sign_on(&auth, own.der(), "").await.as_deref(), Ok("anna"));
-    // As if it had been registered on two nodes at the same time.
+    // This simulates concurrent registration on two nodes.
     let key = |account| crate::credential::document_key(account, id);
     let copy = {
         let mut documents = fake.documents.lock();
@@ -258,7 +258,7 @@ async fn authorities_are_believed_and_forgotten_one_by_one() {
     assert!(sign_on(&auth, &anna, "").await.is_err());
     let apply = || auth.inner.certificates.follow();
     for _ in 0..2 {
-        // with what else is in the file
+        // Text outside the PEM blocks is ignored.
         let file = format!("Bag Attributes\n{}", second.0.pem());
         auth.trust_authorities(actor(), &file).await.unwrap();
         apply();

@@ -1,4 +1,4 @@
-//! The authorities of the setting one by one, for people: who they are, adding one, taking one out.
+//! Lists, adds and removes the CAs that are trusted to issue client certificates.
 
 use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusal, SettingChange, key};
 use posthouse_sources::join::pem;
@@ -10,14 +10,14 @@ use super::{
     registry::Fingerprint,
 };
 
-/// An authority whose certificates say who somebody is.
+/// A CA that is trusted to issue client certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrustedAuthority {
-    /// Its subject.
+    /// The subject name.
     pub subject: String,
-    /// SHA-256 in hexadecimal digits.
+    /// The SHA-256 fingerprint in hexadecimal.
     pub fingerprint: String,
-    /// Until when it is good, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub ends: u64,
 }
 
@@ -32,7 +32,7 @@ fn shown(der: &Der) -> String {
 }
 
 impl Certificates {
-    /// The authorities whose certificates are believed while clients are asked for them.
+    /// Returns the CAs that are trusted to issue client certificates.
     pub(crate) fn authorities(&self) -> Vec<TrustedAuthority> {
         let view = |der: &Der| {
             let facts = judge::facts(der).ok()?;
@@ -42,7 +42,7 @@ impl Certificates {
         read(&self.ground.people.text(key::CLIENT_AUTHORITIES)).iter().filter_map(view).collect()
     }
 
-    /// Believes certificates of the authorities in a PEM text from now on: whoever controls them can sign on as anybody.
+    /// Trusts the CAs in a PEM text. Anyone who controls one of them can authenticate as any user.
     pub(crate) async fn trust_authorities(
         &self,
         actor: Actor,
@@ -65,7 +65,8 @@ impl Certificates {
         self.put_authorities(actor, &all).await
     }
 
-    /// Believes an authority no longer; false if it was not believed. Sessions that are open stay.
+    /// Removes a trusted CA. Open sessions are not affected. Returns `false` if the CA was not
+    /// trusted.
     pub(crate) async fn distrust_authority(
         &self,
         actor: Actor,

@@ -1,4 +1,4 @@
-//! Accepting Kerberos: the credential, and one security context.
+//! The Kerberos acceptor: its credential and its security contexts.
 
 use std::{ffi::CString, path::Path, sync::Arc};
 
@@ -10,19 +10,19 @@ use crate::prove::{
     keytab::{Keytab, KeytabFile},
 };
 
-/// What channel binding data starts with (RFC 5929 §4).
+/// The prefix of the channel binding data (RFC 5929 §4).
 const END_POINT: &[u8] = b"tls-server-end-point:";
 
-/// Our side of Kerberos: a keytab taken into use.
+/// The acceptor credential for the active keytab.
 pub(crate) struct Acceptor {
     cred: sys::Credential,
     pub(crate) keytab: Keytab,
-    /// The library reads the keytab at every ticket.
+    /// The keytab file, which the library reads for every ticket.
     pub(crate) file: KeytabFile,
 }
 
 impl Acceptor {
-    /// Takes a keytab into use; replays are remembered in `folder`.
+    /// Creates an acceptor for a keytab. The replay cache is stored in `folder`.
     pub(crate) fn new(keytab: Keytab, folder: &Path) -> Result<Self, String> {
         let file = KeytabFile::new(&keytab, folder).map_err(|e| format!("the keytab: {e}"))?;
         let c = |text: String| CString::new(text).map_err(|e| e.to_string());
@@ -33,24 +33,26 @@ impl Acceptor {
     }
 }
 
-/// What a step came to.
+/// The result of processing one token.
 pub(crate) enum Progress {
-    /// Send this, and wait for more.
+    /// The token must be sent to the client, which will send another.
     More(Vec<u8>),
     /// The client is authenticated. If `last` is present, it must be sent to the client.
     Complete { last: Option<Vec<u8>>, client: Client },
 }
 
-/// One security context that a client is establishing.
+/// A security context that a client is establishing.
 pub(crate) struct Context {
     context: sys::SecurityContext,
-    /// Keeps the keytab's file open as long as the library may read it, even if the exchange is dropped meanwhile.
+    /// Keeps the keytab file open while the library may read it, even if the exchange is dropped.
     acceptor: Arc<Acceptor>,
     bindings: Option<Vec<u8>>,
 }
 
 impl Context {
-    /// `end_point`: hash of our certificate under TLS. A client that sends no bindings is accepted, wrong ones are refused.
+    /// Creates a context. `end_point` is the hash of the server certificate if the connection uses
+    /// TLS. A client that sends no channel bindings is accepted, and one that sends wrong bindings
+    /// is rejected.
     pub(crate) fn new(acceptor: Arc<Acceptor>, end_point: Option<&[u8]>) -> Self {
         Self {
             context: sys::SecurityContext::new(),
@@ -65,7 +67,7 @@ impl Context {
         if !established {
             return Ok(Progress::More(reply));
         }
-        // SPNEGO was told to negotiate Kerberos only; believe it, but look.
+        // SPNEGO is configured to negotiate only Kerberos. This check is defence in depth.
         let Some(name) = self.context.kerberos_initiator()? else {
             return Err(GssError { major: 1 << 16, text: "not Kerberos".to_owned() });
         };
@@ -77,7 +79,7 @@ impl Context {
         Ok(Progress::Complete { last, client: Client { principal, sid: sid_of(&name) } })
     }
 
-    /// Integrity only.
+    /// Wraps a message with integrity protection only.
     pub(crate) fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, GssError> {
         Ok(self.context.wrap(message)?)
     }

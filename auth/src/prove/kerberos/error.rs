@@ -1,8 +1,8 @@
-//! What the Kerberos library says, as one of our reasons.
+//! Maps errors of the Kerberos library to authentication errors.
 
 use crate::{Reason, prove::password::Unproven};
 
-/// Routine errors stand in these bits of the major status (RFC 2744 §3.9.1).
+/// The routine error bits of a major status (RFC 2744 §3.9.1).
 const ROUTINE_ERROR: u32 = 0x00ff_0000;
 const BAD_MECH: u32 = 1 << 16;
 const BAD_BINDINGS: u32 = 4 << 16;
@@ -10,7 +10,7 @@ const DEFECTIVE_TOKEN: u32 = 9 << 16;
 /// GSS_S_DUPLICATE_TOKEN, a supplementary bit.
 const DUPLICATE_TOKEN: u32 = 2;
 
-/// A failed call: its status, and its text as of the thread that made it.
+/// A failed GSS-API call: its major status, and its message as captured on the calling thread.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GssError {
     pub(crate) major: u32,
@@ -18,24 +18,25 @@ pub(crate) struct GssError {
 }
 
 impl From<libgssapi::error::Error> for GssError {
-    /// The library keeps texts by thread: convert where the error came up.
+    /// The library stores messages per thread, so the conversion must happen on the thread where
+    /// the error occurred.
     fn from(error: libgssapi::error::Error) -> Self {
         Self { major: error.major.bits(), text: essence(&error.to_string()).to_owned() }
     }
 }
 
-/// The mechanism's text without the phrase that the library wraps it in.
+/// Strips the library's generic wrapper from the mechanism's message.
 fn essence(text: &str) -> &str {
     let inner =
         text.strip_prefix("Unspecified GSS failure.  Minor code may provide more information (");
     inner.and_then(|inner| inner.strip_suffix(')')).unwrap_or(text)
 }
 
-/// A piece of the library's text, and the reason that it means.
+/// A fragment of a library message and the error that it indicates.
 type Meaning = (&'static str, fn(String) -> Reason);
 
-/// What the library's text holds → what it means. The first that fits counts. (MIT krb5 1.20; the lab test shows when a version
-/// words it otherwise.)
+/// Maps library messages to errors. The first match wins. The wording is that of MIT krb5 1.20, and
+/// the lab test detects changes in other versions.
 const TEXTS: &[Meaning] = &[
     ("Clock skew too great", |_| {
         Reason::ClockSkew("the client's clock and ours differ by more than five minutes".to_owned())
@@ -57,7 +58,7 @@ const TEXTS: &[Meaning] = &[
     ("unable to reach any KDC", Reason::DirectoryDown),
 ];
 
-/// No KDC was found, or none has answered.
+/// Messages which indicate that no KDC was found or none responded.
 const NO_KDC: &[&str] = &[
     "Cannot contact any KDC",
     "Cannot find KDC",
@@ -65,8 +66,8 @@ const NO_KDC: &[&str] = &[
     "Cannot resolve network address for KDC",
 ];
 
-/// The same for a KDC's answer to a password. A KDC of Active Directory says no more than "revoked" for
-/// disabled, expired and locked accounts; that of MIT tells the expired ones apart.
+/// Maps a KDC's response to a password to an error. Active Directory reports "revoked" for
+/// disabled, expired and locked accounts alike, whereas an MIT KDC distinguishes expired accounts.
 const PASSWORD_TEXTS: &[Meaning] = &[
     ("Preauthentication failed", |_| Reason::WrongPassword),
     ("Password incorrect", |_| Reason::WrongPassword),
@@ -81,7 +82,8 @@ const PASSWORD_TEXTS: &[Meaning] = &[
 ];
 
 impl GssError {
-    /// What it means for a password that no KDC has taken. What is not known is an answer: only silence lets a kept verifier count.
+    /// Classifies a failed password verification. An unknown message counts as a rejection, because
+    /// the cached verifier may be used only when no KDC responds.
     pub(crate) fn password_outcome(&self) -> Unproven {
         if NO_KDC.iter().any(|fragment| self.text.contains(fragment)) {
             return Unproven::NotReached(self.text.clone());
@@ -94,7 +96,7 @@ impl GssError {
         Unproven::Answered(reason)
     }
 
-    /// The reason for a failed sign-on.
+    /// Returns the authentication error for a rejected token.
     pub(crate) fn reason(&self) -> Reason {
         match self.major & ROUTINE_ERROR {
             BAD_BINDINGS => return Reason::ChannelBinding,

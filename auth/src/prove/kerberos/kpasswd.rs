@@ -1,7 +1,9 @@
-//! Passwords changed at a KDC (RFC 3244) by the Kerberos library, which `libgssapi` has no form of.
+//! Changes passwords at a KDC (RFC 3244) through the Kerberos C library, because `libgssapi` does
+//! not cover this.
 //!
-//! Unsafe because they are C: each call has a context of its own, and what the library hands out is freed by the guard that holds it.
-//! Blocks for longer than anybody waits if no KDC answers: the caller bounds both time and number.
+//! Each operation has its own library context, and every allocation of the library is freed by the
+//! guard that owns it. If no KDC responds, a call blocks for a very long time, so the caller must
+//! limit both duration and concurrency.
 #![allow(unsafe_code)]
 
 use std::{
@@ -14,9 +16,9 @@ use zeroize::Zeroizing;
 use super::GssError;
 use crate::{Reason, prove::password::Unproven, reason::escaped};
 
-/// The service that a KDC gives a ticket for although the password has expired.
+/// The service for which a KDC issues a ticket even if the password has expired.
 const SERVICE: &CStr = c"kadmin/changepw";
-/// Seconds that this ticket lives.
+/// The lifetime of the password change ticket.
 const TICKET_LIFE: i32 = 300;
 /// Result codes (RFC 3244 §2).
 const SUCCESS: c_int = 0;
@@ -30,7 +32,7 @@ struct Data {
     data: *mut c_char,
 }
 
-/// krb5_creds with room to spare: only the library looks into it.
+/// An oversized, opaque buffer for `krb5_creds`. Only the library accesses its contents.
 #[repr(C, align(16))]
 struct Creds([u8; 1024]);
 
@@ -78,12 +80,13 @@ unsafe extern "C" {
     fn krb5_free_error_message(context: *mut c_void, text: *const c_char);
 }
 
-/// Whether the KDC takes the password, expired or not, for changing it.
+/// Checks whether the KDC accepts the password, expired or not, for a password change.
 pub(crate) fn prove_old(principal: &str, password: &str) -> Result<(), Unproven> {
     Ticket::get(principal, password).map(|_| ())
 }
 
-/// Changes the password of `principal`. What the KDC has against the new one is [`Reason::NewPassword`], in its own words.
+/// Changes the password of `principal`. If the KDC rejects the new password, its message is
+/// returned in [`AuthError::NewPassword`].
 pub(crate) fn change(principal: &str, old: &str, new: &str) -> Result<(), Unproven> {
     let new = c_string(new)?;
     Ticket::get(principal, old)?.change(&new)
@@ -105,7 +108,8 @@ impl Library {
         if code == 0 {
             return Ok(());
         }
-        // SAFETY: the context is alive; the text is NUL-terminated, ours, copied, and freed once.
+        // SAFETY: the context is alive. The message is NUL-terminated and owned by this function,
+        // which copies it and frees it once.
         let text = unsafe {
             let text = krb5_get_error_message(self.0, code);
             let copy = CStr::from_ptr(text).to_string_lossy().into_owned();
@@ -118,21 +122,24 @@ impl Library {
 
 impl Drop for Library {
     fn drop(&mut self) {
-        // SAFETY: made by `open`, freed once; whatever was made in it is freed before.
+        // SAFETY: `open` created the context, and it is freed once, after everything that was
+        // allocated in it.
         unsafe { krb5_free_context(self.0) }
     }
 }
 
-/// A ticket for changing the password. The library's context is dropped last, as it is declared last.
+/// A ticket for changing a password. The library context is declared last so that it is dropped
+/// last.
 struct Ticket {
-    /// It does not move while the library keeps something in it.
+    /// The credentials are boxed so that they do not move while the library uses them.
     creds: Box<Creds>,
     library: Library,
 }
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        // SAFETY: filled by the library in this context, or all zero; the contents are freed once.
+        // SAFETY: the credentials are all zero or were filled by the library in this context. Their
+        // contents are freed once.
         unsafe { krb5_free_cred_contents(self.library.0, &mut *self.creds) }
     }
 }
@@ -144,8 +151,9 @@ impl Ticket {
         let mut ticket = Self { creds: Box::new(Creds([0; 1024])), library };
         let context = ticket.library.0;
         let (mut client, mut options) = (ptr::null_mut(), ptr::null_mut());
-        // SAFETY: all pointers are to live locals and NUL-terminated strings; client and options are set where their calls succeed,
-        // and freed once, after their last use. No prompter: whatever would be asked fails.
+        // SAFETY: all pointers refer to live locals and NUL-terminated strings. `client` and
+        // `options` are set only if their calls succeed, and are freed once after their last use.
+        // There is no prompter, so any prompt fails.
         let code = unsafe {
             let mut code = krb5_parse_name(context, name.as_ptr(), &mut client);
             if code == 0 {
@@ -183,7 +191,8 @@ impl Ticket {
         let context = self.library.0;
         let empty = || Data { magic: 0, length: 0, data: ptr::null_mut() };
         let (mut result, mut name, mut text) = (0, empty(), empty());
-        // SAFETY: all pointers are to live locals; both texts are set by the library or stay empty, and are freed once.
+        // SAFETY: all pointers refer to live locals. Both result strings are set by the library or
+        // stay empty, and are freed once.
         let (code, words) = unsafe {
             let code = krb5_change_password(
                 context,
@@ -213,13 +222,15 @@ impl Ticket {
     }
 }
 
-/// What the KDC says, in words: the library reads the binary form of Active Directory, too.
+/// Returns the KDC's result string as readable text. The library also decodes Active Directory's
+/// binary format.
 ///
 /// # Safety
-/// `context` is alive, and `text` was set by the library or is empty.
+/// `context` must be alive, and `text` must be empty or have been set by the library.
 unsafe fn words(context: *mut c_void, text: &Data) -> Option<String> {
     let mut message = ptr::null_mut();
-    // SAFETY: see above; the message is NUL-terminated, ours, copied, and freed once.
+    // SAFETY: the caller upholds the contract above. The message is NUL-terminated and owned by
+    // this function, which copies it and frees it once.
     let words = unsafe {
         if krb5_chpw_message(context, text, &mut message) != 0 || message.is_null() {
             return None;
@@ -232,7 +243,7 @@ unsafe fn words(context: *mut c_void, text: &Data) -> Option<String> {
     Some(escaped(one_line.trim_end_matches('.'))).filter(|words| !words.is_empty())
 }
 
-/// A text with a NUL behind it, wiped when dropped.
+/// A NUL-terminated string that is zeroized on drop.
 struct Wiped(Zeroizing<Vec<u8>>);
 
 impl Wiped {
@@ -262,7 +273,7 @@ mod tests {
             let got = change(name, old, new);
             assert!(matches!(got, Err(Unproven::NotAsked(Reason::Malformed(_)))), "{got:?}");
         }
-        // no such realm anywhere
+        // This realm does not exist.
         assert!(change("a@NO-SUCH-REALM.INVALID", "x", "y").is_err());
     }
 }

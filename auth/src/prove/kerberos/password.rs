@@ -1,4 +1,5 @@
-//! A password proven by Kerberos: a ticket for ourselves, accepted by ourselves.
+//! Verifies a password with Kerberos by obtaining a ticket for a local service and accepting it
+//! with the keytab.
 
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use crate::{
     },
 };
 
-/// Returns the client of the accepted ticket. Blocks, for longer than anybody waits if no KDC answers: the caller bounds
-/// both time and number.
+/// Returns the client of the accepted ticket. If no KDC responds, this blocks for a very long time,
+/// so the caller must limit both duration and concurrency.
 pub(crate) fn prove_password(
     principal: &str,
     password: &str,
@@ -38,7 +39,7 @@ pub(crate) fn prove_password(
         Ok(Progress::More(_)) => {
             Err(Unproven::Answered(Reason::Kerberos("the proof did not end".to_owned())))
         }
-        // Not the user's fault, and maybe a KDC that lies.
+        // This failure is not caused by the user, and the KDC may be spoofed.
         Err(error) => Err(Unproven::Answered(Reason::DirectoryDown(format!(
             "the KDC's ticket does not fit our keytab: {}",
             error.text
@@ -46,7 +47,7 @@ pub(crate) fn prove_password(
     }
 }
 
-/// An AP-REQ for `service`, by AS-REQ with the password and TGS-REQ.
+/// Obtains an AP-REQ for `service` through an AS exchange with the password and a TGS exchange.
 fn ticket(principal: &str, password: &str, service: &str) -> Result<Vec<u8>, GssError> {
     let kerberos = OidSet::singleton(GSS_MECH_KRB5)?;
     let client = Name::new(principal.as_bytes(), Some(GSS_NT_KRB5_PRINCIPAL))?;

@@ -1,4 +1,5 @@
-//! Names of Kerberos: which services are ours, and whose principal it is.
+//! Kerberos principals: checks a ticket's service principal and maps its client principal to an
+//! account.
 
 use std::sync::Arc;
 
@@ -20,9 +21,10 @@ pub(crate) struct Client {
     pub(crate) sid: Option<Sid>,
 }
 
-/// Whether a ticket's service is ours: the service that is signed on to, on our host (or its short name) or on another name
-/// that the administrator put into the keytab for this service. The Kerberos library takes any ticket that it has a key for, and
-/// services of one account share their keys.
+/// Returns whether a ticket is for the requested service on this host, under its full or short name
+/// or another host name that the keytab has for this service. The check is needed because the
+/// library accepts any ticket for which it has a key, and the services of one account share their
+/// keys.
 pub(crate) fn is_ours(head: &TicketHead, service: Service, host: &str, keytab: &[Entry]) -> bool {
     let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
     let for_service = |name: &str| service.accepted_names().iter().any(|n| same(n, name));
@@ -87,9 +89,12 @@ fn is_in_realm(user: &User, realm: &str) -> bool {
     realms.any(|(_, own)| own.eq_ignore_ascii_case(realm))
 }
 
-/// The account of a principal as the Kerberos library writes it. An enterprise name (RFC 6806 §5, `heidi\@corp.example@REALM`) is the
-/// user of that UPN, if he has a principal in the same realm. His mail addresses do not count, though people sign on with them too: who may
-/// write the UPN of any account of the realm could give it somebody else's address.
+/// Returns the account for a principal name as the Kerberos library displays it.
+///
+/// An enterprise name (RFC 6806 §5, `heidi\@corp.example@REALM`) maps to the user with that UPN if
+/// the user has a principal in the same realm. Mail addresses do not match even though they are
+/// valid login names, because anyone who can edit a UPN in the realm could set it to another user's
+/// address.
 fn by_name(people: &dyn People, principal: &str) -> Result<Arc<Account>, Reason> {
     if let Some(account) = people.principal(principal) {
         return Ok(account);
@@ -105,7 +110,7 @@ fn by_name(people: &dyn People, principal: &str) -> Result<Arc<Account>, Reason>
     }
 }
 
-/// Undoes the escapes of a principal of one component; `None` if it has several.
+/// Unescapes a single-component principal name. Returns `None` if the name has several components.
 fn unescape(name: &str) -> Option<String> {
     let mut out = String::with_capacity(name.len());
     let mut chars = name.chars();
@@ -174,7 +179,7 @@ mod tests {
             user.login_names.push("heidi@corp.example.test".to_owned());
         }
         fake.put(heidi);
-        // signed on to by this name, which is an address and no UPN
+        // This login name is a mail address, not a UPN.
         let mut chief = mapped("chief@example.test", SourceId(fresh_id()), "boss@AD.EXAMPLE.TEST");
         chief.addresses.push("chief@example.test".to_owned());
         fake.put(chief);

@@ -1,6 +1,8 @@
-//! Tells the Kerberos library where the servers of our directories' realms are: DNS need not name them.
+//! Configures the Kerberos library with the KDCs of the external directories' realms, which DNS
+//! need not list.
 //!
-//! Unsafe because the library takes the place of its configuration from the environment only.
+//! This module needs unsafe code because the library reads the path of its configuration only from
+//! the environment.
 #![allow(unsafe_code)]
 
 use std::{
@@ -15,14 +17,15 @@ use posthouse_sources::{SourceOptions, join};
 
 use crate::people::People;
 
-/// The configuration in a node's folder for sign-on.
+/// The name of the generated configuration file in the node's authentication directory.
 const FILE: &str = "krb5.conf";
-/// Where the library looks by itself.
+/// The library's default configuration file.
 const SYSTEM: &str = "/etc/krb5.conf";
 const VARIABLE: &str = "KRB5_CONFIG";
 
-/// Lets the Kerberos library read what is written of our directories into `folder`, and after it the system's configuration. To be called
-/// before anything else is begun: nothing happens once there is a second thread, and false is returned.
+/// Makes the Kerberos library read the generated configuration in `folder` before the system
+/// configuration. This must be called at process start. Once a second thread exists, it does
+/// nothing and returns `false`.
 pub fn know_realms(folder: &Path) -> bool {
     let Ok(file) = std::path::absolute(folder.join(FILE)) else { return false };
     let before = std::env::var_os(VARIABLE);
@@ -30,20 +33,21 @@ pub fn know_realms(folder: &Path) -> bool {
     let Some(wanted) = with_ours(&file, before.as_deref()).filter(|_| threads == 1) else {
         return false;
     };
-    // SAFETY: this is the only thread, so nobody reads the environment meanwhile.
+    // SAFETY: this is the only thread, so nothing reads the environment concurrently.
     unsafe { std::env::set_var(VARIABLE, wanted) };
     true
 }
 
-/// The list of files with ours before the others. `None`: a path with a colon cannot stand in it.
+/// Returns the list of configuration files with `file` first. Returns `None` if the path contains a
+/// colon, which the list cannot represent.
 fn with_ours(file: &Path, before: Option<&OsStr>) -> Option<OsString> {
     let system = before.filter(|list| !list.is_empty()).unwrap_or(OsStr::new(SYSTEM));
-    // a process that was begun anew has it already
+    // A re-executed process already has the file in its list.
     let others = std::env::split_paths(system).filter(|one| one != file);
     std::env::join_paths(std::iter::once(file.to_owned()).chain(others)).ok()
 }
 
-/// The file of this node.
+/// This node's generated `krb5.conf`.
 pub(crate) struct Realms {
     path: PathBuf,
     state: Mutex<State>,
@@ -55,7 +59,7 @@ struct State {
     joining: Option<Realm>,
 }
 
-/// A realm and its hosts.
+/// A realm and its KDC hosts.
 pub(crate) type Realm = (String, Vec<String>);
 
 impl Realms {
@@ -63,14 +67,16 @@ impl Realms {
         Self { path: folder.join(FILE), state: Mutex::default() }
     }
 
-    /// A directory that is joined is no source yet: its realm counts before all others until `None` is said. Blocks for a moment.
+    /// Sets or clears the realm of a directory that is being joined and has no source yet. It takes
+    /// precedence over all other realms. This call blocks briefly.
     pub(crate) fn joining(&self, people: &dyn People, realm: Option<Realm>) {
         self.state.lock().joining = realm;
         self.follow(people);
     }
 
-    /// Writes down the controllers that sources list; those of others are found by DNS. An ordinary LDAP server need not be a KDC. Blocks
-    /// for a moment.
+    /// Writes the controllers that the sources list explicitly. Other realms use DNS discovery.
+    /// Generic LDAP sources are skipped, because their servers need not be KDCs. This call blocks
+    /// briefly.
     pub(crate) fn follow(&self, people: &dyn People) {
         let of = |spec: &Arc<SourceSpec>| {
             let options = people.document(Space::SourceOptions, spec.id.0.as_bytes());

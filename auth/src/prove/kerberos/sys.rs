@@ -286,7 +286,8 @@ fn error(major: OM_uint32, minor: OM_uint32) -> Error {
     Error { major: MajorFlags::from_bits_retain(major), minor }
 }
 
-/// The library does not write through `elements`; its type is only not const.
+/// Describes a static OID. The library never writes through `elements`, although the pointer type
+/// is not const.
 fn oid(bytes: &'static [u8]) -> gss_OID_desc {
     gss_OID_desc { length: bytes.len() as OM_uint32, elements: bytes.as_ptr().cast_mut().cast() }
 }

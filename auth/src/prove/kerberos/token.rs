@@ -1,35 +1,37 @@
-//! The outside of GSS-API tokens: which mechanism, and where the AP-REQ is (RFC 2743 §3.1, RFC 4178 §4.2, RFC 4121 §4.1).
+//! Parses the framing of GSS-API tokens to identify the mechanism and locate the AP-REQ
+//! (RFC 2743 §3.1, RFC 4178 §4.2, RFC 4121 §4.1).
 
 use crate::der::{BIT_STRING, GENERAL_STRING, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE};
 use crate::der::{application, context};
 
 /// 1.2.840.113554.1.2.2.
 const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
-/// 1.2.840.48018.1.2.2: the same, as old Windows writes it.
+/// 1.2.840.48018.1.2.2, the Kerberos OID as old Windows versions encode it.
 const MS_KRB5: &[u8] = b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02";
 /// 1.3.6.1.5.5.2.
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
 /// 1.3.6.1.4.1.311.2.2.10.
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
-/// What a raw NTLM message starts with (MS-NLMP §2.2.1).
+/// The signature of a raw NTLM message (MS-NLMP §2.2.1).
 const NTLM_SIGNATURE: &[u8] = b"NTLMSSP\0";
-/// TOK_ID of an AP-REQ (RFC 4121 §4.1).
+/// The TOK_ID of an AP-REQ (RFC 4121 §4.1).
 const AP_REQ: &[u8] = b"\x01\x00";
-/// Most mechanisms in one offer that are looked at.
+/// The maximum number of offered mechanisms that are examined.
 const MAX_MECHS: usize = 32;
 
-/// What a token is.
+/// The type of a GSS-API token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
-    /// A Kerberos token without SPNEGO. With its AP-REQ, if it has one.
+    /// A Kerberos token without SPNEGO, with its AP-REQ if it has one.
     Kerberos(Option<&'a [u8]>),
-    /// SPNEGO: whether Kerberos and NTLM are offered, and the AP-REQ that it may bring along.
+    /// An initial SPNEGO token: whether it offers Kerberos and NTLM, and its optimistic AP-REQ if
+    /// it has one.
     Spnego { kerberos: bool, ntlm: bool, ap_req: Option<&'a [u8]> },
-    /// A later message of SPNEGO.
+    /// A subsequent SPNEGO token (NegTokenResp).
     SpnegoAnswer(Option<&'a [u8]>),
     /// NTLM without SPNEGO.
     Ntlm,
-    /// Something else.
+    /// An unrecognised token.
     Unknown,
 }
 
@@ -56,7 +58,7 @@ impl<'a> Token<'a> {
     }
 }
 
-/// RFC 2743 §3.1: `[APPLICATION 0]` with the mechanism in front.
+/// Parses an `[APPLICATION 0]` token that begins with the mechanism OID (RFC 2743 §3.1).
 fn framed(bytes: &[u8]) -> Option<Token<'_>> {
     let mut inner = Reader(bytes).expect(application(0))?;
     match inner.expect(OBJECT_IDENTIFIER)?.0 {
@@ -66,7 +68,7 @@ fn framed(bytes: &[u8]) -> Option<Token<'_>> {
     }
 }
 
-/// RFC 4178 §4.2.1: mechTypes, reqFlags, mechToken.
+/// Parses mechTypes, reqFlags and mechToken (RFC 4178 §4.2.1).
 fn neg_token_init(mut reader: Reader<'_>) -> Option<Token<'_>> {
     let mut fields = reader.field(0)?.expect(SEQUENCE)?;
     let mut types = fields.field(0)?.expect(SEQUENCE)?;
@@ -84,14 +86,14 @@ fn neg_token_init(mut reader: Reader<'_>) -> Option<Token<'_>> {
     Some(Token::Spnego { kerberos, ntlm, ap_req: inner.and_then(inside) })
 }
 
-/// RFC 4178 §4.2.2: negState, supportedMech, responseToken.
+/// Parses negState, supportedMech and responseToken (RFC 4178 §4.2.2).
 fn neg_token_resp(bytes: &[u8]) -> Option<&[u8]> {
     let mut fields = Reader(bytes).field(1)?.expect(SEQUENCE)?;
     let _ = (fields.field(0), fields.field(1));
     inside(fields.field(2)?.only(OCTET_STRING)?)
 }
 
-/// The AP-REQ in the Kerberos token within SPNEGO.
+/// Returns the AP-REQ of a Kerberos token that is embedded in SPNEGO.
 fn inside(token: &[u8]) -> Option<&[u8]> {
     match framed(token)? {
         Token::Kerberos(ap_req) => ap_req,
@@ -99,20 +101,21 @@ fn inside(token: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// What stands in clear on the outside of a ticket (RFC 4120 §5.3) in an AP-REQ (§5.5.1).
+/// The cleartext fields of a ticket (RFC 4120 §5.3) in an AP-REQ (§5.5.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TicketHead {
     pub(crate) realm: String,
-    /// Components of the service's name.
+    /// The components of the service principal name.
     pub(crate) service: Vec<String>,
     pub(crate) etype: i64,
-    /// Read-only controllers set the highest bit, and some send that as a negative number.
+    /// The key version. Read-only domain controllers set the highest bit, and some encode the
+    /// result as a negative number.
     pub(crate) kvno: Option<u32>,
-    /// The ticket is encrypted with a session key: user-to-user (§3.7).
+    /// Whether the ticket is encrypted with a session key, for user-to-user authentication (§3.7).
     pub(crate) user_to_user: bool,
 }
 
-/// Most components of a service name.
+/// The maximum number of components in a service principal name.
 const MAX_COMPONENTS: usize = 8;
 
 impl TicketHead {
@@ -121,7 +124,7 @@ impl TicketHead {
         (fields.field(0)?.integer()? == 5).then_some(())?;
         (fields.field(1)?.integer()? == 14).then_some(())?;
         let options = fields.field(2)?.only(BIT_STRING)?;
-        // bits that do not count in the last octet (X.690 §8.6.2)
+        // The first octet is the number of unused bits in the last octet (X.690 §8.6.2).
         (*options.first()? <= 7).then_some(())?;
         let user_to_user = options.get(1)? & 0x40 != 0;
         let mut ticket = fields.field(3)?.expect(application(1))?.expect(SEQUENCE)?;
@@ -141,18 +144,18 @@ impl TicketHead {
         Some(Self { realm, service, etype, kvno, user_to_user })
     }
 
-    /// `imap/mail.example.test@REALM`.
+    /// Returns the service principal, such as `imap/mail.example.test@REALM`.
     pub(crate) fn principal(&self) -> String {
         format!("{}@{}", self.service.join("/"), self.realm)
     }
 }
 
-/// What stands in clear around the authenticator in an AP-REQ (RFC 4120 §5.5.1).
+/// The encrypted authenticator of an AP-REQ (RFC 4120 §5.5.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Authenticator<'a> {
-    /// Of the session key, or of the key that the client chose with it.
+    /// The encryption type of the key that protects the authenticator.
     pub(crate) etype: i64,
-    /// The authenticator, encrypted.
+    /// The ciphertext.
     pub(crate) cipher: &'a [u8],
 }
 
@@ -170,7 +173,8 @@ impl<'a> Authenticator<'a> {
     }
 }
 
-/// DES, triple DES, RC4 (RFC 6649, RFC 8429).
+/// Returns whether an encryption type is neither AES nor Camellia. DES, triple DES and RC4 are
+/// deprecated (RFC 6649, RFC 8429).
 pub(crate) fn is_weak(etype: i64) -> bool {
     !matches!(etype, 17..=20 | 25 | 26)
 }
@@ -233,7 +237,7 @@ pub(crate) mod tests {
         ] {
             assert_eq!(Token::parse(bytes), token, "{}", bytes.escape_ascii());
         }
-        // A prefix never holds the whole.
+        // A truncated token is never recognised.
         for end in 0..kerberos.len() {
             assert_eq!(Token::parse(&kerberos[..end]), Token::Unknown);
         }

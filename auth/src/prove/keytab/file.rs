@@ -1,4 +1,4 @@
-//! A keytab where the Kerberos library can read it and nobody else.
+//! Exposes a keytab as a file that only the Kerberos library can read.
 
 use std::{
     fs::{File, OpenOptions},
@@ -11,11 +11,11 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 use super::Keytab;
 
-/// In memory where the system has memory files and lets us open them by path; otherwise a private file in the node's folder,
-/// which is removed when it goes out of use.
+/// A keytab file. It is a memfd if the system supports opening one by path. Otherwise it is a
+/// private file in the node's data directory, which is removed on drop.
 pub(crate) struct KeytabFile {
     path: PathBuf,
-    /// Keeps the memory file alive.
+    /// Keeps the memfd open.
     memory: Option<File>,
 }
 
@@ -31,7 +31,7 @@ impl KeytabFile {
         &self.path
     }
 
-    /// Whether the keys are in memory only.
+    /// Returns whether the keys are held in memory only.
     pub(crate) fn is_in_memory(&self) -> bool {
         self.memory.is_some()
     }

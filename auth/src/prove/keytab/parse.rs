@@ -1,24 +1,26 @@
-//! MIT keytab files: the entries, and a copy without weak keys. Bounded; nothing in here may panic.
+//! Parses MIT keytab files and produces a copy without weak keys. Input size is bounded, and the
+//! parser must never panic.
 
 use zeroize::Zeroizing;
 
 use crate::prove::kerberos::token::is_weak;
 
-/// Largest keytab in bytes; a key of a service takes about a hundred.
+/// The maximum size of a keytab, in bytes. One service key takes about a hundred bytes.
 pub(crate) const MAX_FILE: usize = 256 * 1024;
-/// Most entries.
+/// The maximum number of entries.
 const MAX_ENTRIES: usize = 4_096;
-/// Most components of a principal.
+/// The maximum number of components in a principal name.
 const MAX_COMPONENTS: u16 = 16;
-/// File format version 2, big-endian; version 1 is in the byte order of the machine that made it.
+/// The header of format version 2, which is big-endian. Version 1 uses the byte order of the
+/// machine that wrote it.
 const VERSION_2: [u8; 2] = [5, 2];
 /// arcfour-hmac.
 const RC4: u16 = 23;
 
-/// An entry without its key.
+/// A keytab entry without its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// Components of the principal: service and host.
+    /// The components of the principal name: service and host.
     pub(crate) name: Vec<String>,
     pub(crate) realm: String,
     pub(crate) kvno: u32,
@@ -27,12 +29,13 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// `imap/mail.example.test@REALM`.
+    /// Returns the principal, such as `imap/mail.example.test@REALM`.
     pub(crate) fn principal(&self) -> String {
         format!("{}@{}", self.name.join("/"), self.realm)
     }
 
-    /// DES and triple DES keys are never used, RC4 keys only where a setting wants it (RFC 6649, RFC 8429).
+    /// Returns whether the key is weak (RFC 6649, RFC 8429). DES and triple DES keys are never
+    /// used, and RC4 keys only if a setting allows them.
     pub(crate) fn is_weak(&self) -> bool {
         is_weak(i64::from(self.etype))
     }
@@ -47,7 +50,7 @@ impl std::fmt::Display for Entry {
     }
 }
 
-/// Name of an encryption type, as `klist -e` prints it.
+/// Returns the name of an encryption type as `klist -e` prints it.
 pub(crate) fn etype_name(etype: i64) -> String {
     match etype {
         1 => "des-cbc-crc".to_owned(),
@@ -64,20 +67,20 @@ pub(crate) fn etype_name(etype: i64) -> String {
     }
 }
 
-/// A keytab: what is in it, and the file for the Kerberos library without its weak keys.
+/// A parsed keytab: all its entries, and a copy without weak keys for the Kerberos library.
 pub(crate) struct Keytab {
     pub(crate) entries: Vec<Entry>,
-    /// Version 2 file with the strong keys.
+    /// A version 2 keytab file with the usable keys.
     pub(crate) file: Zeroizing<Vec<u8>>,
 }
 
 impl Keytab {
-    /// The error says what is wrong, for the administrator.
+    /// Parses a keytab. The error message is meant for the administrator.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
         Self::parse_with(bytes, false)
     }
 
-    /// As [`Keytab::parse`]; with `rc4` RC4 keys are used, too.
+    /// Works like [`Keytab::parse`], and also keeps RC4 keys if `rc4` is set.
     pub(crate) fn parse_with(bytes: &[u8], rc4: bool) -> Result<Self, String> {
         if bytes.len() > MAX_FILE {
             return Err(format!("it is larger than {MAX_FILE} bytes"));
@@ -99,7 +102,7 @@ impl Keytab {
                 .ok_or("it is cut off in the middle")?;
             rest = after;
             if size <= 0 {
-                continue; // a hole that a removed entry left
+                continue; // This is a hole left by a deleted entry.
             }
             if entries.len() >= MAX_ENTRIES {
                 return Err(format!("it has more than {MAX_ENTRIES} entries"));
@@ -125,7 +128,8 @@ impl Keytab {
     }
 }
 
-/// Principal, name type, timestamp, short key version, key; then a long key version that counts if it is not zero.
+/// Parses an entry: principal, name type, timestamp, 8-bit key version and key, then an optional
+/// 32-bit key version that takes precedence if it is not zero.
 fn parse_entry(record: &[u8]) -> Option<Entry> {
     let mut reader = Reader(record);
     let components = reader.u16()?;
@@ -176,7 +180,7 @@ impl<'a> Reader<'a> {
 pub(crate) mod tests {
     use super::*;
 
-    /// A keytab with these entries; the keys are zeros.
+    /// Builds a keytab with these entries and all-zero keys.
     pub(crate) fn file(entries: &[(&str, u32, u16)]) -> Vec<u8> {
         let mut out = VERSION_2.to_vec();
         for (principal, kvno, etype) in entries {
@@ -206,7 +210,7 @@ pub(crate) mod tests {
     fn entries_are_listed_and_weak_keys_are_left_out_of_the_copy() {
         let strong = ("imap/mail.example.test@EXAMPLE.TEST", 300, 18);
         let mut bytes = file(&[strong]);
-        bytes.extend((-8i32).to_be_bytes()); // a hole
+        bytes.extend((-8i32).to_be_bytes()); // A negative size marks a hole.
         bytes.extend([0xff; 8]);
         bytes.extend(&file(&[("imap/mail.example.test@EXAMPLE.TEST", 300, 23)])[2..]);
         let keytab = Keytab::parse(&bytes).unwrap();

@@ -1,4 +1,4 @@
-//! The keytab that is in use, and how it follows the directory.
+//! Holds the active keytab and keeps it in sync with the directory.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -11,16 +11,16 @@ use crate::{
     vault::Vault,
 };
 
-/// Name of the secret in the directory, and context of its encryption.
+/// The name of the secret in the directory, which is also its encryption context.
 const SECRET: &str = "keytab";
-/// Length of a keytab file without entries.
+/// The length of a keytab file without entries.
 const EMPTY: usize = 2;
 
 #[derive(Default)]
 struct Current {
-    /// What the acceptor was made from.
+    /// The encrypted keytab from which the acceptor was built.
     ciphertext: Option<Arc<Vec<u8>>>,
-    /// With RC4 keys.
+    /// Whether RC4 keys were included.
     rc4: bool,
     acceptor: Option<Arc<Acceptor>>,
 }
@@ -40,8 +40,8 @@ impl Keytabs {
         self.current.read().acceptor.clone()
     }
 
-    /// Takes into use what the directory has. Blocks. What cannot be used is logged, and leaves us without a keytab: an old one
-    /// that was replaced must not go on working.
+    /// Loads the keytab from the directory. This call blocks. An unusable keytab is logged and
+    /// leaves the node without one, because a replaced keytab must not keep working.
     pub(crate) fn follow(&self, vault: &Vault) {
         let (ciphertext, rc4) = (self.people.secret(SECRET), self.people.flag(key::KERBEROS_RC4));
         {
@@ -52,7 +52,7 @@ impl Keytabs {
         }
         let acceptor = ciphertext.as_ref().and_then(|ciphertext| {
             let made = match vault.unseal(SECRET, ciphertext) {
-                // what is left of it after leaving the last directory
+                // The keytab is empty after the cluster has left its last directory.
                 Some(plain) if plain.len() <= EMPTY => return None,
                 Some(plain) => Keytab::parse_with(&plain, rc4)
                     .and_then(|keytab| Acceptor::new(keytab, &self.folder)),
@@ -74,7 +74,7 @@ impl Keytabs {
         *self.current.write() = Current { ciphertext, rc4, acceptor };
     }
 
-    /// Checks, encrypts and replicates a keytab; lists its entries.
+    /// Validates, encrypts and replicates a keytab, and returns its entries.
     pub(crate) async fn put(
         &self,
         vault: &Vault,
@@ -89,7 +89,7 @@ impl Keytabs {
         Ok(entries)
     }
 
-    /// Entries of the keytab in use.
+    /// Returns the entries of the active keytab.
     pub(crate) fn list(&self) -> Vec<String> {
         self.acceptor().map(|acceptor| list(&acceptor.keytab)).unwrap_or_default()
     }

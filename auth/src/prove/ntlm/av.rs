@@ -1,6 +1,7 @@
-//! AV pairs: names, time and promises in CHALLENGE and in the client's response (MS-NLMP §2.2.2.1).
+//! AV pairs, which carry names, the timestamp and flags in the CHALLENGE and the client's response
+//! (MS-NLMP §2.2.2.1).
 
-/// Most pairs that are read; ten are defined.
+/// The maximum number of pairs that are parsed. The specification defines ten.
 const MAX_PAIRS: usize = 32;
 
 const EOL: u16 = 0;
@@ -12,15 +13,16 @@ const FLAGS: u16 = 6;
 const TIMESTAMP: u16 = 7;
 const CHANNEL_BINDINGS: u16 = 10;
 
-/// Bit of MsvAvFlags: the client sends a MIC.
+/// The MsvAvFlags bit which indicates that the client sends a MIC.
 const FLAG_MIC: u32 = 2;
 
-/// Who we are, as it stands in the target information.
+/// The server's names in the target information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TargetNames {
-    /// NetBIOS name of the machine account.
+    /// The NetBIOS name of the machine account.
     pub(crate) nb_computer: String,
-    /// NetBIOS name of its domain. A controller refuses right passwords if this is not its own.
+    /// The NetBIOS name of the domain. A domain controller rejects correct passwords if this is not
+    /// its own domain.
     pub(crate) nb_domain: String,
     pub(crate) dns_computer: String,
     pub(crate) dns_domain: String,
@@ -29,9 +31,9 @@ pub(crate) struct TargetNames {
 }
 
 impl TargetNames {
-    /// Of a machine that is in no domain.
+    /// Returns the names of a server that is not a domain member.
     pub(crate) fn alone(host: &str) -> Self {
-        // NetBIOS names have 15 characters.
+        // NetBIOS names are limited to 15 characters.
         let short: String = host.split('.').next().unwrap_or(host).chars().take(15).collect();
         let domain = host.split_once('.').map_or("", |(_, domain)| domain);
         Self {
@@ -43,7 +45,8 @@ impl TargetNames {
         }
     }
 
-    /// The target information of a CHALLENGE; the time asks the client for a MIC (MS-NLMP §3.1.5.1.2).
+    /// Encodes the target information of a CHALLENGE. The timestamp prompts the client to send a
+    /// MIC (MS-NLMP §3.1.5.1.2).
     pub(crate) fn info(&self, filetime: u64) -> Vec<u8> {
         let mut out = Vec::new();
         for (id, name) in [
@@ -63,19 +66,20 @@ impl TargetNames {
 }
 
 fn put(out: &mut Vec<u8>, id: u16, value: &[u8]) {
-    // Names come from the directory and from settings and are far shorter.
+    // The names come from the directory and the settings, and are far below this limit.
     let Ok(length) = u16::try_from(value.len()) else { return };
     out.extend(id.to_le_bytes());
     out.extend(length.to_le_bytes());
     out.extend(value);
 }
 
-/// The pairs in a client's response.
+/// The AV pairs in a client's response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pairs<'a>(&'a [u8]);
 
 impl<'a> Pairs<'a> {
-    /// `None` unless every pair lies within `bytes`, each is there once, and the end is marked.
+    /// Validates the pairs. Returns `None` if a pair is truncated or duplicated, or if the
+    /// terminator is missing.
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let mut seen = Vec::new();
         let mut rest = bytes;
@@ -105,7 +109,8 @@ impl<'a> Pairs<'a> {
         }
     }
 
-    /// Whether all of our own pairs came back as they were: the client has seen our CHALLENGE and no other one.
+    /// Returns whether the client echoed all of the server's pairs unchanged, which shows that it
+    /// responded to this CHALLENGE.
     pub(crate) fn hold(&self, ours: &[u8]) -> bool {
         let mut rest = ours;
         loop {
@@ -117,20 +122,21 @@ impl<'a> Pairs<'a> {
         }
     }
 
-    /// Whether the client announces a MIC.
+    /// Returns whether the client announces a MIC.
     pub(crate) fn announce_mic(&self) -> bool {
         self.get(FLAGS)
             .and_then(|value| value.first_chunk::<4>())
             .is_some_and(|value| u32::from_le_bytes(*value) & FLAG_MIC != 0)
     }
 
-    /// MD5 of the client's channel bindings. Zeros stand for none.
+    /// Returns the MD5 hash of the client's channel bindings. An all-zero value means that there
+    /// are none.
     pub(crate) fn channel_bindings(&self) -> Option<&'a [u8]> {
         self.get(CHANNEL_BINDINGS).filter(|hash| hash.iter().any(|byte| *byte != 0))
     }
 }
 
-/// One pair, and what follows it.
+/// One pair and the remaining bytes.
 type Pair<'a> = ((u16, &'a [u8]), &'a [u8]);
 
 fn pair(bytes: &[u8]) -> Option<Pair<'_>> {
@@ -150,7 +156,7 @@ pub(crate) mod tests {
         out
     }
 
-    /// Puts pairs of a client behind those of the server.
+    /// Appends a client's pairs to the server's.
     pub(crate) fn extended(ours: &[u8], pairs: &[(u16, &[u8])]) -> Vec<u8> {
         let mut out = ours[..ours.len() - 4].to_vec();
         out.extend(info(pairs));
@@ -164,8 +170,8 @@ pub(crate) mod tests {
             (info(&[(1, b"A\0"), (7, b"12345678")]), true),
             (info(&[(1, b"A\0"), (1, b"B\0")]), false),
             (b"".to_vec(), false),
-            (b"\x01\0\x02\0A\0".to_vec(), false), // no end
-            (b"\x01\0\x09\0A\0\0\0\0\0".to_vec(), false), // beyond
+            (b"\x01\0\x02\0A\0".to_vec(), false), // The terminator is missing.
+            (b"\x01\0\x09\0A\0\0\0\0\0".to_vec(), false), // The length exceeds the buffer.
             (b"\x01\0\xff\xff".to_vec(), false),
             ((0..40).flat_map(|id: u16| [id as u8 + 1, 0, 0, 0]).collect(), false),
         ] {

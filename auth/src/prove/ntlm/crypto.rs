@@ -1,4 +1,5 @@
-//! What NTLMv2 computes (MS-NLMP §3.3.2, §3.4). Nothing here decides; comparisons take equal time.
+//! NTLMv2 cryptography (MS-NLMP §3.3.2, §3.4). This module makes no policy decisions, and its
+//! comparisons are constant-time.
 
 use hmac::{Hmac, KeyInit, Mac};
 use md4::{Digest, Md4};
@@ -9,18 +10,18 @@ use zeroize::Zeroizing;
 
 use super::{Flags, message::Response, text};
 
-/// A key of 16 bytes, wiped when dropped.
+/// A 16-byte key that is zeroized on drop.
 pub(crate) type Key = Zeroizing<[u8; 16]>;
 
-/// NTOWFv1: what a domain knows of a password (MS-NLMP §3.3.1).
+/// Computes NTOWFv1, the password hash that a domain stores (MS-NLMP §3.3.1).
 pub(crate) fn nt_hash(password: &str) -> Key {
     let text = Zeroizing::new(text::utf16(password));
     Zeroizing::new(Md4::digest(text.as_slice()).into())
 }
 
-/// HMAC-MD5 of parts one after another.
+/// Computes HMAC-MD5 over the concatenation of `parts`.
 pub(crate) fn hmac_md5(key: &[u8; 16], parts: &[&[u8]]) -> [u8; 16] {
-    // HMAC fills a key up with zeros to the block of its hash (RFC 2104 §2).
+    // HMAC pads the key with zeros to the hash's block size (RFC 2104 §2).
     let mut block = Zeroizing::new([0; 64]);
     let (start, _) = block.split_at_mut(16);
     start.copy_from_slice(key);
@@ -35,9 +36,9 @@ pub(crate) fn md5(parts: &[&[u8]]) -> [u8; 16] {
     digest.finalize().into()
 }
 
-/// RC4 with a key of 16 bytes.
+/// Creates an RC4 cipher with a 16-byte key.
 pub(crate) fn rc4(key: &[u8; 16]) -> Rc4 {
-    // The key is repeated until it fills the state, so a key that is written twice is the same key.
+    // The RC4 key schedule repeats the key, so a doubled key is equivalent.
     let mut twice = Zeroizing::new([0; 32]);
     let (first, second) = twice.split_at_mut(16);
     first.copy_from_slice(key);
@@ -45,13 +46,13 @@ pub(crate) fn rc4(key: &[u8; 16]) -> Rc4 {
     Rc4::new(&(*twice).into())
 }
 
-/// NTOWFv2 (MS-NLMP §3.3.2): the key of one user's responses.
+/// Computes NTOWFv2, the user's response key (MS-NLMP §3.3.2).
 pub(crate) fn response_key(nt_hash: &[u8; 16], user: &str, domain: &str) -> Key {
     let name = text::utf16(&text::upper(user));
     Zeroizing::new(hmac_md5(nt_hash, &[&name, &text::utf16(domain)]))
 }
 
-/// The session base key if the proof fits, in a time that does not depend on how much of it fits.
+/// Verifies NTProofStr in constant time and returns the session base key if it is correct.
 pub(crate) fn verify(
     response_key: &Key,
     challenge: &[u8; 8],
@@ -63,7 +64,8 @@ pub(crate) fn verify(
     fits.then_some(key)
 }
 
-/// ExportedSessionKey: what the client chose, or the base key. `None` if the message has no such key.
+/// Returns the ExportedSessionKey: the key chosen by the client, or the base key without key
+/// exchange. Returns `None` if the message lacks a valid encrypted key.
 pub(crate) fn exported_key(base: &Key, flags: Flags, encrypted: &[u8]) -> Option<Key> {
     if !flags.has(Flags::KEY_EXCHANGE) {
         return Some(base.clone());
@@ -73,7 +75,8 @@ pub(crate) fn exported_key(base: &Key, flags: Flags, encrypted: &[u8]) -> Option
     Some(key)
 }
 
-/// MIC over the three messages, the last one with zeros in its place (MS-NLMP §3.1.5.1.2).
+/// Verifies the MIC over the three messages, with the MIC field of the last one zeroed
+/// (MS-NLMP §3.1.5.1.2).
 pub(crate) fn mic_fits(key: &Key, messages: [&[u8]; 3], mic: &[u8; 16]) -> bool {
     let [negotiate, challenge, authenticate] = messages;
     let Some((before, rest)) = authenticate.split_at_checked(super::message::MIC.start) else {
@@ -83,8 +86,8 @@ pub(crate) fn mic_fits(key: &Key, messages: [&[u8]; 3], mic: &[u8; 16]) -> bool 
     hmac_md5(key, &[negotiate, challenge, before, &[0; 16], after]).ct_eq(mic).into()
 }
 
-/// What a client sends as MsvAvChannelBindings: MD5 of the bindings as GSS-API lays them out (MS-NLMP §2.2.2.1, RFC 2744 §3.11),
-/// with no addresses.
+/// Computes the expected MsvAvChannelBindings: the MD5 hash of the GSS-API channel bindings
+/// structure without addresses (MS-NLMP §2.2.2.1, RFC 2744 §3.11).
 pub(crate) fn channel_binding(end_point: &[u8]) -> [u8; 16] {
     const KIND: &[u8] = b"tls-server-end-point:";
     let length = u32::try_from(KIND.len() + end_point.len()).unwrap_or(u32::MAX);

@@ -1,7 +1,8 @@
-//! The domain that this cluster is a member of: who we are in it, and whether a response is right.
+//! NTLM pass-through authentication to the domain that the cluster has joined.
 //!
-//! A controller keeps one session for each machine account, and all nodes share one. So one node holds the secure channel, and the others
-//! hand their questions to it ([`ChannelHolder`]); a node that reaches nobody else asks a controller itself.
+//! A domain controller keeps one Netlogon session per machine account, and all nodes share one
+//! account. One node therefore holds the secure channel, and the others forward their requests to
+//! it ([`NetlogonForwarder`]). A node that cannot reach that node contacts a controller itself.
 
 use std::{
     sync::{Arc, Weak},
@@ -30,35 +31,36 @@ use crate::{
     prove::password::ldap::{self, Binder},
 };
 
-/// What is kept of the time of a question for the answer to it.
+/// The part of a request's time limit that is reserved for the controller's response.
 const ANSWER: Duration = Duration::from_millis(500);
-/// How long a node tries to reach a controller for another one, which may then try it itself.
+/// How long a node tries to reach a controller for a forwarded request. The requesting node can
+/// then try by itself.
 const FOR_OTHERS: Duration = Duration::from_secs(2);
 
-/// Bits of UserFlags (MS-NRPC §2.2.1.4.11): a guest; the LM password was used.
+/// The UserFlags bits for a guest logon and for use of the LM password (MS-NRPC §2.2.1.4.11).
 const GUEST: u32 = 1;
 const USED_LM: u32 = 8;
-/// USER_SMARTCARD_REQUIRED (MS-SAMR §2.2.1.12), and the NTSTATUS that says so.
+/// USER_SMARTCARD_REQUIRED (MS-SAMR §2.2.1.12) and the corresponding NTSTATUS.
 const SMARTCARD_REQUIRED: u32 = 0x1000;
 const STATUS_SMARTCARD_LOGON_REQUIRED: u32 = 0xc000_0250;
 
-/// What one node asks another one.
+/// A request that one node forwards to another.
 #[derive(Serialize, Deserialize)]
 enum Errand {
-    /// Whether a response is right. Answer: a [`Validation`].
+    /// Validates an NTLM response. The result is a [`ValidationInfo`].
     Logon(Logon),
-    /// Whether a controller answers. Answer: its name.
+    /// Checks that a controller responds. The result is its name.
     Check,
 }
 
-/// The domain, if this cluster is in one.
+/// The Netlogon state for the joined domain, if there is one.
 #[derive(Default)]
 pub(crate) struct Domain {
     binder: Arc<Binder>,
     client: Client,
     member: RwLock<Option<Arc<Membership>>>,
     holder: RwLock<Option<Arc<dyn ChannelHolder>>>,
-    /// Answers in place of a controller.
+    /// Responds in place of a domain controller in tests.
     #[cfg(test)]
     pub(super) pretended: RwLock<Option<Pretended>>,
 }
@@ -66,15 +68,15 @@ pub(crate) struct Domain {
 #[cfg(test)]
 pub(super) type Pretended = Arc<dyn Fn(&Logon) -> Result<Validation, Failure> + Send + Sync>;
 
-/// Our machine account, and what we are called with it.
+/// The machine account and the server's NTLM target names.
 struct Membership {
     member: Member,
     names: TargetNames,
 }
 
-/// Whom a controller has proven.
+/// A user whom a domain controller has authenticated.
 pub(crate) struct Verified {
-    /// Account name and NetBIOS name of its domain.
+    /// The account name. `domain` is the NetBIOS name of its domain.
     pub(crate) account: String,
     pub(crate) domain: String,
     pub(crate) sid: Option<Sid>,
@@ -82,22 +84,23 @@ pub(crate) struct Verified {
 }
 
 impl Domain {
-    /// `binder` knows where controllers are.
+    /// Creates the state. `binder` is used to locate domain controllers.
     pub(crate) fn new(binder: Arc<Binder>) -> Self {
         Self { binder, ..Self::default() }
     }
 
-    /// Our names in the domain; `None` if we are in none.
+    /// Returns the server's names in the domain, or `None` if the cluster has not joined one.
     pub(crate) fn names(&self) -> Option<TargetNames> {
         self.member.read().as_ref().map(|membership| membership.names.clone())
     }
 
-    /// Who is asked first from now on.
+    /// Sets the forwarder that is tried before a controller is contacted directly.
     pub(crate) fn set_holder(&self, holder: Arc<dyn ChannelHolder>) {
         *self.holder.write() = Some(holder);
     }
 
-    /// Reads who we are. Of several domains the one that was joined first counts: a challenge can name one only.
+    /// Reloads the domain membership. If several domains are joined, the earliest is used, because
+    /// a CHALLENGE can name only one.
     pub(crate) fn look(&self, ground: &Ground) {
         let members = machine::members(&*ground.people).into_iter();
         let first = members.min_by_key(|member| (member.machine.joined, member.source.0));
@@ -114,7 +117,8 @@ impl Domain {
         *self.member.write() = found;
     }
 
-    /// Lets a controller check a response: once, whatever comes back, because it counts failures.
+    /// Has a domain controller validate an NTLM response. The response is submitted only once,
+    /// whatever the result, because the controller counts failures.
     pub(crate) async fn ask(
         &self,
         ground: &Ground,
@@ -133,7 +137,7 @@ impl Domain {
         believed(answer.map_err(reason)?)
     }
 
-    /// The name of a controller that answers, or why none does.
+    /// Returns the name of a responsive domain controller.
     pub(crate) async fn check(&self, ground: &Ground) -> Result<String, Failure> {
         let deadline = Instant::now() + ldap::TIMEOUT;
         match self.elsewhere(&Errand::Check, deadline).await {
@@ -142,7 +146,8 @@ impl Domain {
         }
     }
 
-    /// Hands an errand to the node that holds the channel. `None`: it is this one, or that one has asked nobody.
+    /// Forwards a request to the node that holds the secure channel. Returns `None` if this node
+    /// holds it or no controller was contacted.
     async fn elsewhere<T: DeserializeOwned>(
         &self,
         errand: &Errand,
@@ -154,7 +159,7 @@ impl Domain {
         hand_over(&*holder, question, patience).await
     }
 
-    /// Does the errand of another node.
+    /// Handles a request forwarded by another node.
     pub(crate) async fn answer(&self, ground: &Ground, question: &str) -> Result<Vec<u8>, String> {
         let errand = serde_json::from_str(question);
         let errand = errand.map_err(|_| "this program does not know the question".to_owned())?;
@@ -214,7 +219,8 @@ fn believed(validation: Validation) -> Result<Verified, Reason> {
     if user_flags & USED_LM != 0 {
         return refused("it answers that the LM password was used");
     }
-    // Controllers insist on the card at the console only; a password that may not be used there is none here.
+    // Domain controllers require the smart card only for interactive logons. A password that is not
+    // allowed there is rejected here too.
     if account_control & SMARTCARD_REQUIRED != 0 {
         return Err(status::reason(STATUS_SMARTCARD_LOGON_REQUIRED));
     }
@@ -228,7 +234,8 @@ fn believed(validation: Validation) -> Result<Verified, Reason> {
     Ok(Verified { account, domain, sid, session_key })
 }
 
-/// Follows joining, leaving and changes of the account; ends with the authenticator.
+/// Reloads the membership after every join, leave or machine account change, until the
+/// authenticator is dropped.
 pub(crate) async fn follow(
     domain: Weak<Domain>,
     ground: Weak<Ground>,

@@ -1,6 +1,6 @@
-//! NegotiateFlags (MS-NLMP §2.2.2.5), the ones that matter to a server.
+//! The NegotiateFlags (MS-NLMP §2.2.2.5) that are relevant to a server.
 
-/// What both sides can do, as they stand in all three messages.
+/// The capability flags that appear in all three messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Flags(pub(crate) u32);
 
@@ -22,7 +22,7 @@ impl Flags {
     pub(crate) const KEY_EXCHANGE: Self = Self(0x4000_0000);
     pub(crate) const KEY_56: Self = Self(0x8000_0000);
 
-    /// What a server grants when the client asks for it.
+    /// The flags that the server grants if the client requests them.
     const GRANTED: Self = Self(
         Self::SIGN.0
             | Self::SEAL.0
@@ -42,7 +42,7 @@ impl Flags {
         Self(self.0 | other.0)
     }
 
-    /// The flags of the CHALLENGE to a client that asked for these.
+    /// Returns the flags of the CHALLENGE for a client that requested these flags.
     pub(crate) fn challenge(self, member: bool) -> Self {
         let text = if self.has(Self::UNICODE) { Self::UNICODE } else { Self::OEM };
         let target = if member { Self::TARGET_TYPE_DOMAIN } else { Self::TARGET_TYPE_SERVER };

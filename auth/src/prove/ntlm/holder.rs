@@ -1,4 +1,4 @@
-//! Asking the node that holds the secure channel to the domain's controllers.
+//! Forwards requests to the node that holds the Netlogon secure channel.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use posthouse_cluster::{env::BoxFuture, network::LinkError};
 use posthouse_netlogon::Failure;
 use serde::de::DeserializeOwned;
 
-/// The way to the node that holds the secure channel.
+/// A link to the node that holds the Netlogon secure channel.
 pub trait ChannelHolder: Send + Sync + 'static {
-    /// Hands it a question, for [`crate::Authenticator::answer_for_domain`] there. `None`: this node holds the channel, or nobody
-    /// who does is reached.
+    /// Sends a request to [`crate::Authenticator::handle_netlogon_request`] on that node. Returns
+    /// `None` if this node holds the channel or no holder is reachable.
     fn ask(
         &self,
         question: String,
@@ -17,7 +17,8 @@ pub trait ChannelHolder: Send + Sync + 'static {
     ) -> Option<BoxFuture<Result<Vec<u8>, LinkError>>>;
 }
 
-/// What the holder answers. `None` if certainly no controller was asked: then it may be asked from here.
+/// Forwards a request and returns the result. Returns `None` only if it is certain that no
+/// controller received the request, so that it can be retried locally.
 pub(super) async fn hand_over<T: DeserializeOwned>(
     holder: &dyn ChannelHolder,
     question: String,
@@ -34,7 +35,7 @@ pub(super) async fn hand_over<T: DeserializeOwned>(
             Err(error) => lost(format!("another node answers what is not known here: {error}")),
         },
         Err(LinkError::Lost(node, text)) => lost(format!("{node} asks the controllers: {text}")),
-        // Not seen, or by a program that does not know the question.
+        // The request was not delivered, or the other node's release does not support it.
         Err(LinkError::Unreachable(..) | LinkError::Refused(..)) => None,
     }
 }

@@ -1,4 +1,5 @@
-//! NT hashes of local users: optional, and sealed, because a hash is as good as the password.
+//! NT hashes of local users. They are optional and stored encrypted, because an NT hash is
+//! equivalent to the password.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Account, AccountId, Change, key};
@@ -11,13 +12,13 @@ use crate::{
     prove::password::text::Password,
 };
 
-/// The credential.
+/// The stored form of an NT hash.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NtHash {
-    /// MD4 of the password in UTF-16, sealed for its account; base64.
+    /// The MD4 hash of the UTF-16 password, encrypted for its account and encoded in base64.
     sealed: String,
-    /// Names the verifier of the password: with another one, the hash counts no longer.
+    /// The hash of the password verifier. The NT hash is invalid once the verifier changes.
     verifier: String,
 }
 
@@ -25,12 +26,13 @@ fn context(account: AccountId) -> String {
     format!("nt_hash.{}", account.0)
 }
 
-/// The hash of a local password, if the setting says that hashes are kept.
+/// Computes the NT hash of a local password if the setting enables storing hashes.
 pub(crate) fn make(ground: &Ground, password: &Password) -> Option<Key> {
     ground.people.flag(key::NTLM_LOCAL_HASHES).then(|| crypto::nt_hash(password.as_sent()))
 }
 
-/// Keeps the hash of an account's present password; without one, that of the password before goes.
+/// Returns the change that stores the hash of the account's current password. If `hash` is `None`,
+/// the change removes the previous hash.
 pub(crate) fn keep(ground: &Ground, account: &Account, hash: Option<&Key>) -> Option<Change> {
     let Some(hash) = hash else {
         let kept = ground.credential::<NtHash>(account.id, fixed::NT_HASH);
@@ -41,7 +43,8 @@ pub(crate) fn keep(ground: &Ground, account: &Account, hash: Option<&Key>) -> Op
     put(account.id, fixed::NT_HASH, Some(&hash))
 }
 
-/// As the setting says, after a password was proven; `None` if nothing is missing.
+/// Returns the change that brings the stored hash in line with the setting after a password was
+/// verified, or `None` if no change is needed.
 pub(crate) fn complete(ground: &Ground, account: &Account, password: &Password) -> Option<Change> {
     let kept = ground.credential::<NtHash>(account.id, fixed::NT_HASH);
     let present = kept.is_some_and(|kept| Some(kept.verifier) == verifier_of(account));
@@ -51,7 +54,7 @@ pub(crate) fn complete(ground: &Ground, account: &Account, password: &Password) 
     }
 }
 
-/// The hash of a local user's password, if one is kept and may be used.
+/// Returns the NT hash of a local user's password if one is stored and may be used.
 pub(crate) fn hash_of(ground: &Ground, account: &Account) -> Option<Key> {
     if !ground.people.flag(key::NTLM_LOCAL_HASHES) {
         return None;

@@ -1,33 +1,35 @@
-//! NEGOTIATE, CHALLENGE and AUTHENTICATE as bytes (MS-NLMP §2.2.1). Every length is checked against the message.
+//! The wire format of NEGOTIATE, CHALLENGE and AUTHENTICATE (MS-NLMP §2.2.1). Every length is
+//! checked against the message size.
 
 use super::{Flags, text};
 
-/// What every message starts with.
+/// The signature at the start of every message.
 pub(crate) const SIGNATURE: &[u8; 8] = b"NTLMSSP\0";
-/// Largest message that is read; the largest response of a user in a big domain has some 2 KiB.
+/// The maximum message size. The largest response of a user in a large domain is about 2 KiB.
 pub(crate) const MAX_MESSAGE: usize = 16 * 1024;
-/// Where the payload of a CHALLENGE starts.
+/// The offset of the payload in a CHALLENGE.
 const CHALLENGE_HEAD: u32 = 56;
-/// Where the fixed part of an AUTHENTICATE ends that has neither version nor MIC.
+/// The length of the fixed part of an AUTHENTICATE without version and MIC.
 const AUTHENTICATE_HEAD: usize = 64;
-/// Where the MIC is, if there is one (MS-NLMP §2.2.1.3).
+/// The position of the MIC, if there is one (MS-NLMP §2.2.1.3).
 pub(crate) const MIC: std::ops::Range<usize> = 72..88;
-/// Version (MS-NLMP §2.2.2.10): revision 15 of NTLMSSP; the product's numbers are for debugging only.
+/// The VERSION structure (MS-NLMP §2.2.2.10) with NTLMSSP revision 15. The product version is for
+/// debugging only and is left zero.
 const VERSION: [u8; 8] = [0, 0, 0, 0, 0, 0, 0, 15];
 
-/// Flags of a NEGOTIATE. The rest of it (domain and workstation) says nothing that counts.
+/// Returns the flags of a NEGOTIATE. Its domain and workstation fields are ignored.
 pub(crate) fn negotiate(bytes: &[u8]) -> Option<Flags> {
     body(bytes, 1)?.u32(12).map(Flags)
 }
 
-/// A CHALLENGE.
+/// Encodes a CHALLENGE.
 pub(crate) fn challenge(flags: Flags, challenge: [u8; 8], target: &str, info: &[u8]) -> Vec<u8> {
     let target = if flags.has(Flags::UNICODE) {
         text::utf16(target)
     } else {
         target.bytes().filter(u8::is_ascii).collect()
     };
-    // Both come from names of ours, far below 64 KiB.
+    // Both fields are built from the server's names and are far below 64 KiB.
     let length = |bytes: &[u8]| u16::try_from(bytes.len()).unwrap_or(0);
     let mut out = Vec::with_capacity(CHALLENGE_HEAD as usize + target.len() + info.len());
     let field = |out: &mut Vec<u8>, bytes: &[u8], offset: u32| {
@@ -48,7 +50,7 @@ pub(crate) fn challenge(flags: Flags, challenge: [u8; 8], target: &str, info: &[
     out
 }
 
-/// An AUTHENTICATE.
+/// A parsed AUTHENTICATE message.
 #[derive(Clone, Debug)]
 pub(crate) struct Authenticate<'a> {
     pub(crate) flags: Flags,
@@ -58,12 +60,14 @@ pub(crate) struct Authenticate<'a> {
     pub(crate) user: String,
     pub(crate) workstation: String,
     pub(crate) session_key: &'a [u8],
-    /// The bytes where the MIC would be; whether it is one is said elsewhere. `None`: there is no room for one.
+    /// The bytes at the MIC's position, or `None` if the payload starts earlier. The AV pairs
+    /// indicate whether they are a MIC.
     pub(crate) mic: Option<[u8; 16]>,
 }
 
 impl<'a> Authenticate<'a> {
-    /// `None` for what is no such message, or cut, or has a field within the fixed part.
+    /// Parses an AUTHENTICATE. Returns `None` if it is another message type, is truncated, or has a
+    /// field that overlaps the fixed part.
     pub(crate) fn parse(bytes: &'a [u8], unicode: bool) -> Option<Self> {
         let body = body(bytes, 3)?;
         let read = |bytes| if unicode { text::from_utf16(bytes) } else { text::from_oem(bytes) };
@@ -106,7 +110,7 @@ impl<'a> Body<'a> {
         self.0.get(at..)?.first_chunk().map(|bytes| u32::from_le_bytes(*bytes))
     }
 
-    /// Offset and content of a field (MS-NLMP §2.2.1: length, room, offset).
+    /// Returns the offset and content of a field (MS-NLMP §2.2.1: Len, MaxLen, BufferOffset).
     fn field(self, at: usize) -> Option<(usize, &'a [u8])> {
         let length = self.0.get(at..)?.first_chunk().map(|bytes| u16::from_le_bytes(*bytes))?;
         let length = usize::from(length);
@@ -122,14 +126,14 @@ impl<'a> Body<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Response<'a> {
     pub(crate) proof: &'a [u8; 16],
-    /// What the proof covers, besides the server's challenge.
+    /// The data that the proof covers in addition to the server challenge.
     pub(crate) temp: &'a [u8],
-    /// FILETIME of the client's clock, or what the server said in its CHALLENGE.
+    /// The client's FILETIME, or the timestamp copied from the CHALLENGE.
     pub(crate) time: u64,
     pub(crate) pairs: &'a [u8],
 }
 
-/// Shortest: proof, fixed part, and the end of the pairs.
+/// The minimum length of a response: the proof, the fixed part and the AV pair terminator.
 pub(crate) const MIN_RESPONSE: usize = 16 + 28 + 4;
 
 impl<'a> Response<'a> {
@@ -139,7 +143,7 @@ impl<'a> Response<'a> {
         }
         let (proof, temp) = bytes.split_first_chunk::<16>()?;
         let (head, pairs) = temp.split_first_chunk::<28>()?;
-        // versions of the response that is meant and that is understood
+        // RespType and HiRespType must both be 1.
         let [1, 1, _, _, _, _, _, _, time @ ..] = head else { return None };
         let time = u64::from_le_bytes(*time.first_chunk()?);
         Some(Self { proof, temp, time, pairs })

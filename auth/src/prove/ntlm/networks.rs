@@ -1,12 +1,12 @@
-//! For whom NTLM is on.
+//! Matches client addresses against the networks for which NTLM is enabled.
 
 use std::net::IpAddr;
 
 use posthouse_directory::networks;
 
-/// Whether an address lies in one of the networks of a setting.
+/// Returns whether an address is in one of the networks that a setting lists.
 pub(crate) fn contains(setting: &str, address: IpAddr) -> bool {
-    // An IPv4 address may come as an IPv6 one.
+    // An IPv4 address may arrive as an IPv4-mapped IPv6 address.
     let address = address.to_canonical();
     networks(setting).is_ok_and(|list| list.iter().any(|network| network.contains(&address)))
 }

@@ -1,35 +1,35 @@
-//! Why NTLM is refused, where no other mechanism has such a cause.
+//! Authentication errors that are specific to NTLM.
 
 use serde::Serialize;
 
-/// Why NTLM is refused, where no other mechanism has such a cause.
+/// An authentication error that is specific to NTLM.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub enum NtlmRefusal {
-    /// LM or NTLMv1.
+    /// The client used LM or NTLMv1.
     #[error("LM and NTLMv1 are not taken")]
     OldVersion,
-    /// Nobody.
+    /// The client attempted an anonymous logon.
     #[error("anonymous NTLM is not taken")]
     Anonymous,
-    /// No channel binding, where one must be.
+    /// Channel binding is required, and the client sent none.
     #[error("the client is not bound to its TLS connection")]
     NoChannelBinding,
-    /// A promised MIC is missing or wrong, or the client answers another challenge.
+    /// An announced MIC is missing or wrong, or the client responded to a different challenge.
     #[error("the exchange was altered on its way: {0}")]
     Altered(String),
     /// The response is too old, or the client's clock is wrong.
     #[error("the response was made too long ago or in the future: {0}")]
     Stale(String),
-    /// The controller refuses NTLM, for this user or for this computer.
+    /// The domain controller denies NTLM for this user or computer.
     #[error("the domain controller refuses NTLM: {0}")]
     ByController(String),
-    /// The account may sign on with a smart card only.
+    /// The account requires a smart card.
     #[error("the account may sign on with a smart card only")]
     SmartcardOnly,
 }
 
 impl NtlmRefusal {
-    /// For metrics.
+    /// Returns the label used in metrics.
     pub(crate) const fn label(&self) -> &'static str {
         match self {
             Self::OldVersion => "ntlm_old_version",

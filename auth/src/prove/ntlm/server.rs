@@ -1,4 +1,5 @@
-//! The server's side of an exchange, without IO and clock (MS-NLMP §3.2.5). NTLMv2 only.
+//! The server side of an NTLMv2 exchange (MS-NLMP §3.2.5). This module performs no I/O and does not
+//! read the clock.
 
 use std::time::Duration;
 
@@ -13,30 +14,30 @@ use super::{
 };
 use crate::Reason;
 
-/// How long a challenge may wait for its answer: somebody types a password meanwhile.
+/// How long a challenge stays valid. The user may have to type a password in the meantime.
 const CHALLENGE_LIFE: Duration = Duration::from_secs(120);
-/// FILETIME of 1970, in milliseconds.
+/// The Unix epoch as a FILETIME, in milliseconds.
 const EPOCH_MILLIS: u64 = 11_644_473_600_000;
 
-/// What is asked of a client.
+/// The requirements that a client must meet.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {
-    /// tls-server-end-point of the connection.
+    /// The connection's tls-server-end-point channel binding.
     pub(crate) end_point: Option<Vec<u8>>,
-    /// Whether a client that is not bound to the connection is refused.
+    /// Whether a client without channel binding is rejected.
     pub(crate) require_binding: bool,
-    /// How far the time in a response may be off.
+    /// The maximum clock skew of the timestamp in a response.
     pub(crate) max_skew: Duration,
 }
 
 impl Rules {
-    /// What asks for nothing; for the fuzzer.
+    /// Returns a policy without requirements, for fuzzing.
     pub(crate) const fn lenient() -> Self {
         Self { end_point: None, require_binding: false, max_skew: Duration::MAX }
     }
 }
 
-/// A challenge that waits for its answer. It is good for one answer.
+/// A challenge that awaits its response. It can be used only once.
 pub(crate) struct Issued {
     negotiate: Vec<u8>,
     message: Vec<u8>,
@@ -47,7 +48,7 @@ pub(crate) struct Issued {
 }
 
 impl Issued {
-    /// Answers a NEGOTIATE with a challenge of these random bytes.
+    /// Responds to a NEGOTIATE, using the given random bytes as the server challenge.
     pub(crate) fn new(
         negotiate: &[u8],
         names: &TargetNames,
@@ -66,12 +67,12 @@ impl Issued {
         Ok(Self { negotiate: negotiate.to_vec(), message, challenge, info, flags, at: now })
     }
 
-    /// The CHALLENGE for the client.
+    /// Returns the CHALLENGE message for the client.
     pub(crate) fn message(&self) -> &[u8] {
         &self.message
     }
 
-    /// Checks everything about an AUTHENTICATE that can be checked without knowing the password.
+    /// Parses an AUTHENTICATE and performs every check that does not require the password.
     pub(crate) fn answer(
         self,
         authenticate: &[u8],
@@ -131,7 +132,8 @@ impl Issued {
         })
     }
 
-    /// The client's last word on the flags may leave some away, but not bring new ones or another character set.
+    /// Checks the client's final flags. They may drop offered options, but must not add options or
+    /// change the character set.
     fn agreed(&self, flags: Flags) -> Result<Flags, Reason> {
         const NEGOTIATED: u32 = Flags::EXTENDED_SESSION_SECURITY.0
             | Flags::KEY_128.0
@@ -172,14 +174,14 @@ fn check_binding(pairs: &Pairs<'_>, rules: &Rules) -> Result<(), Reason> {
             let fits: bool = expected.as_slice().ct_eq(found).into();
             fits.then_some(()).ok_or(Reason::ChannelBinding)
         }
-        // Bound to a TLS connection that does not end here.
+        // The client is bound to a TLS connection that does not terminate at this server.
         (Some(_), None) => Err(Reason::ChannelBinding),
         (None, _) if rules.require_binding => Err(Reason::Ntlm(NtlmRefusal::NoChannelBinding)),
         (None, _) => Ok(()),
     }
 }
 
-/// An answer that fits its challenge, by somebody who is not yet proven to know the password.
+/// A response that matches its challenge but has not been verified against the password.
 pub(crate) struct Answer {
     pub(crate) user: String,
     pub(crate) domain: String,
@@ -197,13 +199,13 @@ impl Answer {
         self.issued.challenge
     }
 
-    /// The session base key, if the response was made with this hash of the password.
+    /// Returns the session base key if the response was computed with this NT hash.
     pub(crate) fn verify(&self, nt_hash: &[u8; 16]) -> Option<Key> {
         let key = crypto::response_key(nt_hash, &self.user, &self.domain);
         crypto::verify(&key, &self.issued.challenge, &Response::parse(&self.nt_response)?)
     }
 
-    /// Checks the MIC, if one was announced, once the response is known to be right.
+    /// Verifies the MIC, if one was announced, after the response has been verified.
     pub(crate) fn finish(self, base: &Key) -> Result<Session, Reason> {
         let key = crypto::exported_key(base, self.flags, &self.encrypted_key)
             .ok_or_else(|| malformed("there is no session key"))?;
@@ -218,13 +220,13 @@ impl Answer {
     }
 }
 
-/// What is agreed with a client that is proven.
+/// The key and flags negotiated with an authenticated client.
 pub(crate) struct Session {
     pub(crate) key: Key,
     pub(crate) flags: Flags,
 }
 
-/// A refusal, and who it was said to be.
+/// A rejected AUTHENTICATE, with the user name that it claimed.
 #[derive(Debug)]
 pub(crate) struct Refused {
     pub(crate) reason: Reason,
@@ -241,7 +243,7 @@ fn malformed(text: &str) -> Reason {
     Reason::Malformed(text.to_owned())
 }
 
-/// In 100 ns since 1601.
+/// Converts a timestamp to a FILETIME, which counts 100 ns intervals since 1601.
 pub(crate) fn filetime(at: Timestamp) -> u64 {
     at.0.saturating_add(EPOCH_MILLIS).saturating_mul(10_000)
 }

@@ -1,4 +1,4 @@
-//! Signatures of messages after sign-on (MS-NLMP §3.4): SPNEGO signs its list of mechanisms with them.
+//! Message signatures after authentication (MS-NLMP §3.4), which SPNEGO uses for its mechListMIC.
 
 use rc4::StreamCipher;
 use subtle::ConstantTimeEq;
@@ -9,7 +9,7 @@ use super::{
     crypto::{self, Key},
 };
 
-/// Who signs.
+/// The party that signs a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
     Client,
@@ -32,8 +32,8 @@ impl Side {
     }
 }
 
-/// The first signature of `side` (sequence number 0) over `message`. `None` without extended session security, whose
-/// older kind protects nothing.
+/// Computes the first signature of `side` (sequence number 0) over `message`. Returns `None`
+/// without extended session security, because the older scheme gives no protection.
 pub(crate) fn first_signature(
     key: &Key,
     flags: Flags,
@@ -63,7 +63,7 @@ pub(crate) fn first_signature(
     Some(out)
 }
 
-/// Whether `signature` is the first one of `side` over `message`.
+/// Returns whether `signature` is the first signature of `side` over `message`.
 pub(crate) fn is_first_signature(
     key: &Key,
     flags: Flags,

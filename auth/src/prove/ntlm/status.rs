@@ -1,9 +1,9 @@
-//! NTSTATUS of a controller that refused, and what it means here (MS-ERREF §2.3.1).
+//! Maps a domain controller's NTSTATUS codes to authentication errors (MS-ERREF §2.3.1).
 
 use super::NtlmRefusal;
 use crate::Reason;
 
-/// Why a sign-on failed that ended with this status.
+/// Returns the error for a logon that failed with this status.
 pub(crate) fn reason(status: u32) -> Reason {
     let locked = || Reason::LockedOut("in the directory".to_owned());
     let by_controller = |text: &str| Reason::Ntlm(NtlmRefusal::ByController(text.to_owned()));

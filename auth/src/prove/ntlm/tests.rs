@@ -1,4 +1,5 @@
-//! Known values of MS-NLMP §4.2.4, and forged exchanges against a whole authenticator.
+//! Tests with the vectors of MS-NLMP §4.2.4, and with forged exchanges against a complete
+//! authenticator.
 
 mod client;
 mod forged;

@@ -1,13 +1,13 @@
-//! Text in NTLM messages: UTF-16LE, or ASCII where a client knows no better.
+//! Text in NTLM messages, which is UTF-16LE, or ASCII for clients without Unicode support.
 
-/// Longest user, domain or workstation name in a message, in bytes.
+/// The maximum length of a user, domain or workstation name in a message, in bytes.
 const MAX: usize = 1024;
 
 pub(crate) fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-/// `None` for lone surrogates, half characters, NUL, and what is too long.
+/// Decodes UTF-16LE. Returns `None` for lone surrogates, an odd length, NUL or excessive length.
 pub(crate) fn from_utf16(bytes: &[u8]) -> Option<String> {
     let (units, rest) = bytes.as_chunks::<2>();
     if !rest.is_empty() || bytes.len() > MAX {
@@ -18,13 +18,14 @@ pub(crate) fn from_utf16(bytes: &[u8]) -> Option<String> {
     (!text.contains('\0')).then_some(text)
 }
 
-/// An OEM character set has no name in the message, so only ASCII is certain.
+/// Decodes OEM text. The message does not identify the character set, so only ASCII is accepted.
 pub(crate) fn from_oem(bytes: &[u8]) -> Option<String> {
     let plain = bytes.len() <= MAX && bytes.iter().all(|byte| byte.is_ascii() && *byte != 0);
     plain.then(|| bytes.iter().map(|byte| char::from(*byte)).collect())
 }
 
-/// Upper case as NTOWFv2 wants it: character by character, as Windows does (`ß` stays).
+/// Converts to upper case for NTOWFv2. As on Windows, the mapping is one to one, so `ß` is
+/// unchanged.
 pub(crate) fn upper(text: &str) -> String {
     text.chars()
         .map(|c| {

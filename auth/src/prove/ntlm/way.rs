@@ -1,4 +1,5 @@
-//! What the secure channel needs of this node: the machine's passwords, and where the controllers are.
+//! Supplies the Netlogon secure channel with the machine passwords and the domain controller
+//! addresses.
 
 use posthouse_netlogon::{Account, Boxed, Controller, Key, Way};
 
@@ -9,10 +10,11 @@ use crate::{
     prove::password::ldap::Binder,
 };
 
-/// Passwords that are tried: the one in force, one that is being set, and the last one, for controllers that have heard of no other.
+/// The number of passwords that are tried: the current one, a pending one, and the previous one for
+/// controllers that have not replicated the change.
 const MAX_SECRETS: usize = 3;
 
-/// From this node to the controllers of a domain.
+/// The configuration of this node's secure channel to a domain's controllers.
 pub(super) struct Road<'a> {
     pub(super) ground: &'a Ground,
     pub(super) binder: &'a Binder,
@@ -48,7 +50,8 @@ impl Way for Road<'_> {
     }
 }
 
-/// The host of `host`, `host:port`, `[address]:port`: the port is that of LDAP.
+/// Returns the host part of `host`, `host:port` or `[address]:port`. The port is the LDAP port and
+/// does not apply here.
 fn host(controller: &str) -> &str {
     let controller = controller.trim();
     if let Some((address, _)) = controller.strip_prefix('[').and_then(|rest| rest.split_once(']')) {

@@ -1,4 +1,5 @@
-//! What a directory's answer to a bind means. Only what says so is a wrong password: nothing else may lock anybody out.
+//! Interprets the result of an LDAP bind. Only an explicit rejection of the password counts as a
+//! wrong password, because no other error may lead to a lockout.
 
 use ldap3::LdapResult;
 
@@ -20,7 +21,8 @@ pub(super) mod code {
     pub(crate) const UNWILLING_TO_PERFORM: u32 = 53;
 }
 
-/// What an answer means. One that is not known is a refusal, however temporary it may be.
+/// Maps a bind result to an authentication result. An unknown result is a rejection, even if it may
+/// be temporary.
 pub(super) fn verdict(result: &LdapResult) -> Result<(), Reason> {
     let text = result.text.trim();
     let not_looked_at = |why: &str| match text {
@@ -30,16 +32,17 @@ pub(super) fn verdict(result: &LdapResult) -> Result<(), Reason> {
     Err(match result.rc {
         code::SUCCESS => return Ok(()),
         code::INVALID_CREDENTIALS => {
-            // The text first: FreeIPA's control says "expired" before it has looked at the password.
+            // The message takes precedence, because FreeIPA's control reports "expired" before the
+            // password has been checked.
             let told = || policy::told(&result.ctrls);
             by_code(text).or_else(|| by_words(text)).or_else(told).unwrap_or(Reason::WrongPassword)
         }
         code::INAPPROPRIATE_AUTHENTICATION => DirectoryRefusal::NoPassword.into(),
         code::NO_SUCH_OBJECT => DirectoryRefusal::Gone.into(),
-        // 389-ds: too many wrong passwords
+        // 389-ds returns this code after too many wrong passwords.
         code::CONSTRAINT_VIOLATION => by_words(text)
             .unwrap_or_else(|| Reason::LockedOut(format!("in the directory ({})", escaped(text)))),
-        // 389-ds and FreeIPA: inactivated, and much else
+        // 389-ds and FreeIPA return this code for inactivated accounts, among other causes.
         code::UNWILLING_TO_PERFORM => by_words(text)
             .unwrap_or_else(|| Reason::Disabled(format!("in the directory ({})", escaped(text)))),
         code::STRONGER_AUTH_REQUIRED => not_looked_at("it takes no simple binds"),
@@ -49,7 +52,8 @@ pub(super) fn verdict(result: &LdapResult) -> Result<(), Reason> {
     })
 }
 
-/// Active Directory says why in its text: `… data 52e, …`, a Win32 error in hexadecimal (MS-ERREF §2.2).
+/// Parses the hexadecimal Win32 error (MS-ERREF §2.2) in an Active Directory message such as
+/// `… data 52e, …`.
 fn by_code(text: &str) -> Option<Reason> {
     let word = text.split("data ").nth(1)?.split(|c: char| !c.is_alphanumeric()).next()?;
     let locked = || Reason::LockedOut("in the directory".to_owned());
@@ -65,7 +69,7 @@ fn by_code(text: &str) -> Option<Reason> {
         0x533 => Reason::Disabled("in the directory".to_owned()),
         0x701 => Reason::Expired,
         0x775 => locked(),
-        // what else there is has to do with controllers and trusts
+        // The remaining codes concern domain controllers and trusts.
         other if text.contains("LdapErr") => {
             DirectoryRefusal::NotLookedAt(format!("Windows error {other}, hexadecimal {word}"))
                 .into()
@@ -74,10 +78,10 @@ fn by_code(text: &str) -> Option<Reason> {
     })
 }
 
-/// A piece of a text, and what it means.
+/// A fragment of a diagnostic message and the error that it indicates.
 type Meaning = (&'static str, fn() -> Reason);
 
-/// What other servers write: pieces in small letters, the first that is found counts.
+/// Lower-case fragments of other servers' diagnostic messages. The first match wins.
 const WORDS: &[Meaning] = &[
     ("retry limit", || Reason::LockedOut("in the directory".to_owned())),
     ("too many failed", || Reason::LockedOut("in the directory".to_owned())),
@@ -85,7 +89,7 @@ const WORDS: &[Meaning] = &[
     ("locked", || Reason::LockedOut("in the directory".to_owned())),
     ("password expired", || Reason::PasswordExpired),
     ("password has expired", || Reason::PasswordExpired),
-    // FreeIPA says so before it has looked at the password
+    // FreeIPA reports this before it has checked the password.
     ("password is expired", || {
         Reason::Disabled("in the directory: its password has expired".to_owned())
     }),
@@ -184,7 +188,7 @@ mod tests {
             (8, "", Some("not_looked_at")),
             (13, "confidentiality required", Some("not_looked_at")),
             (50, "", Some("not_looked_at")),
-            (10, "", Some("not_looked_at")), // a referral is not followed with a password
+            (10, "", Some("not_looked_at")), // A referral is never followed with a password.
             (80, "", Some("not_looked_at")),
         ] {
             assert_eq!(label(rc, text), (what, what == Some("wrong_password")), "{rc} {text}");

@@ -1,18 +1,19 @@
-//! Controllers that do not answer are left alone and looked at from time to time, so that no sign-on waits for them.
+//! Circuit breakers for domain controllers. An unresponsive controller is skipped and probed
+//! periodically, so that logins do not wait for it.
 
 use std::{collections::HashSet, future::Future, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
-/// Pauses between two looks at a controller: the first and the longest.
+/// The delay before the first probe. It doubles up to [`MAX_PROBE_DELAY`].
 const FIRST_LOOK: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(8);
-/// Looks until one is given the benefit of the doubt: about an hour.
+/// The number of failed probes after which the breaker closes anyway, which takes about an hour.
 const LOOKS: u32 = 450;
-/// Most controllers that are left alone.
+/// The maximum number of open breakers.
 const MAX_OPEN: usize = 256;
 
-/// Controllers that are left alone at the moment.
+/// The controllers whose circuit breakers are open.
 #[derive(Clone, Default)]
 pub(super) struct Breakers(Arc<Mutex<HashSet<String>>>);
 
@@ -21,7 +22,7 @@ impl Breakers {
         self.0.lock().contains(controller)
     }
 
-    /// Leaves a controller alone until `look` finds that it answers.
+    /// Opens the breaker for a controller until `probe` succeeds.
     pub(super) fn open<F, Fut>(&self, controller: &str, look: F)
     where
         F: Fn() -> Fut + Send + 'static,

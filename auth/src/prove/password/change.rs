@@ -1,4 +1,5 @@
-//! Changes passwords of mapped users where they live: by LDAP, or at the KDC (RFC 3244).
+//! Changes a mapped user's password in the external directory, through LDAP or at the KDC
+//! (RFC 3244).
 
 use std::{collections::HashSet, time::Duration};
 
@@ -22,24 +23,26 @@ use super::{
 };
 use crate::{Reason, prove::kerberos::kpasswd, reason::escaped};
 
-/// For changing a password, over all controllers.
+/// The timeout of a password change, across all controllers.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// ERROR_INVALID_PASSWORD and ERROR_PASSWORD_RESTRICTION (MS-ERREF §2.2) at the beginning of Active Directory's texts.
+/// ERROR_INVALID_PASSWORD and ERROR_PASSWORD_RESTRICTION (MS-ERREF §2.2), as they appear at the
+/// start of Active Directory's messages.
 const INVALID_PASSWORD: &str = "00000056";
 const PASSWORD_RESTRICTION: &str = "0000052D";
 
-/// How the password of a mapped user is changed.
+/// The method used to change a mapped user's password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
-    /// `unicodePwd` of Active Directory (MS-ADTS §3.1.1.3.1.5).
+    /// A modification of Active Directory's `unicodePwd` attribute (MS-ADTS §3.1.1.3.1.5).
     UnicodePwd,
-    /// The extended operation of RFC 3062.
+    /// The Password Modify extended operation (RFC 3062).
     Modify,
-    /// RFC 3244.
+    /// The Kerberos change password protocol (RFC 3244).
     Kerberos,
 }
 
-/// `None`: the source does not let its users change their passwords here.
+/// Returns the method for this account, or `None` if its source does not allow password changes
+/// through Posthouse.
 pub(crate) fn way(directories: &Directories, account: &Account) -> Option<Way> {
     let source = source_of(&directories.ground, account)?;
     let wanted = options_of(&directories.ground, &source).ok()?.password_change;
@@ -62,8 +65,8 @@ pub(crate) fn way(directories: &Directories, account: &Account) -> Option<Way> {
     }
 }
 
-/// Changes it, with the old one, which was proven before or has expired. Asks one controller only. What the directory has against the
-/// new one is [`Reason::NewPassword`].
+/// Changes the password on a single controller. The old password must have been verified or have
+/// expired. If the directory rejects the new password, the error is [`AuthError::NewPassword`].
 pub(crate) async fn change(
     directories: &Directories,
     account: &Account,
@@ -117,7 +120,8 @@ async fn by_modify(
         let text = "the directory lets nobody change a password that has expired";
         return Err(Unproven::Answered(Reason::NewPassword(text.to_owned())));
     }
-    // It is that of whoever is signed on that is changed.
+    // The operation changes the password of the bound user, so the entry must be confirmed to be
+    // this account's.
     let shown = entry.read(&mut ldap).await;
     reader::confirm(directories, source, account, (&entry, shown.as_ref()), deadline).await?;
     let request = PasswordModify {
@@ -129,8 +133,9 @@ async fn by_modify(
     taken(&answer.1, None)
 }
 
-/// As the user; once the password has expired, that is refused, and the source's own account has to do: who knows the old password may
-/// change it, whoever he is.
+/// Changes `unicodePwd` while bound as the user. An expired password cannot bind, so the source's
+/// bind account is used instead. Active Directory allows the change to any user who supplies the
+/// old password.
 async fn by_unicode_pwd(
     directories: &Directories,
     source: &SourceSpec,
@@ -149,7 +154,7 @@ async fn by_unicode_pwd(
         let name = b"unicodePwd".to_vec();
         vec![Mod::Delete(name.clone(), one(old)), Mod::Add(name, one(new))]
     };
-    // Named by its key, whoever is signed on.
+    // The entry is addressed by its GUID, regardless of which user is bound.
     let mut answer = ldap.modify(&entry.object(), changes()).await.map_err(broken)?;
     if answer.rc == code::NO_SUCH_OBJECT {
         answer = ldap.modify(&entry.dn, changes()).await.map_err(broken)?;
@@ -158,7 +163,8 @@ async fn by_unicode_pwd(
     taken(&answer, rules)
 }
 
-/// The user's entry, and a connection on which he has signed on with the old password; or has not, because it has expired.
+/// Binds as the user with the old password. Returns the entry, the permit, the connection and
+/// whether the password has expired, in which case the connection is not bound.
 async fn signed_on<'a>(
     directories: &'a Directories,
     source: &SourceSpec,
@@ -176,7 +182,7 @@ async fn signed_on<'a>(
     }
 }
 
-/// What an answer to a change means. `rules`: what the directory asks of passwords, in words.
+/// Interprets the result of a password change. `rules` describes the directory's password policy.
 fn taken(answer: &LdapResult, rules: Option<String>) -> Result<(), Unproven> {
     let refused = |text: String| Err(Unproven::Answered(Reason::NewPassword(text)));
     match answer.rc {
@@ -198,7 +204,7 @@ fn taken(answer: &LdapResult, rules: Option<String>) -> Result<(), Unproven> {
     }
 }
 
-/// What directories write, and how we say it. The first that fits counts.
+/// Maps fragments of directory messages to messages for the user. The first match wins.
 const CAUSES: &[(&str, &str)] = &[
     ("too short", "it is too short"),
     ("too young", "the present one was changed too recently"),
@@ -218,7 +224,8 @@ fn cause(text: &str) -> String {
     }
 }
 
-/// What the domain asks of passwords (MS-ADTS §3.1.1.4, domain object), as far as it can be read. Rules for single groups are not seen.
+/// Describes the domain's password policy (MS-ADTS §3.1.1.4, domain object) if it is readable.
+/// Fine-grained policies for individual groups are not considered.
 async fn rules(ldap: &mut Ldap) -> Option<String> {
     let root = read(ldap, "", &["defaultNamingContext"]).await?;
     let base = root.attrs.get("defaultNamingContext")?.first()?;
@@ -232,7 +239,7 @@ async fn rules(ldap: &mut Ldap) -> Option<String> {
     in_words(length, history, age, properties)
 }
 
-/// `age` in -100 ns, as the directory has it.
+/// Describes a password policy. `age` is in negative 100 ns units, as the directory stores it.
 fn in_words(length: i64, history: i64, age: i64, properties: i64) -> Option<String> {
     const COMPLEX: i64 = 1;
     const HOUR: i64 = 36_000_000_000;
@@ -253,7 +260,8 @@ fn in_words(length: i64, history: i64, age: i64, properties: i64) -> Option<Stri
     (!wants.is_empty()).then(|| format!("the directory wants {}", wants.join(", ")))
 }
 
-/// It may have seen the passwords: nobody else is asked.
+/// Converts a connection error. The controller may have received the passwords, so no other
+/// controller is tried.
 fn broken(error: ldap3::LdapError) -> Unproven {
     Unproven::NotReached(error.to_string())
 }

@@ -1,4 +1,4 @@
-//! The way to the directories of mapped users, and what was found out about them.
+//! Connections to the external directories of mapped users, and cached information about them.
 
 use std::sync::Arc;
 
@@ -10,13 +10,14 @@ use crate::{ground::Ground, pool::Pool, prove::keytab::Keytabs};
 pub(crate) struct Directories {
     pub(crate) ground: Arc<Ground>,
     pub(crate) binder: Arc<Binder>,
-    /// What was found out about entries.
+    /// Cached information about directory entries.
     pub(super) places: Places,
-    /// For proofs by Kerberos.
+    /// The keytab, for verifying passwords with Kerberos.
     pub(super) keytabs: Arc<Keytabs>,
-    /// For calls that wait for a KDC, so that a silent one keeps nobody else waiting.
+    /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
+    /// delay other logins.
     pub(super) kdc: Arc<Pool>,
-    /// For looking why a directory refuses a password.
+    /// Allows one lookup at a time of why a directory rejected a password.
     pub(super) looks: Semaphore,
 }
 

@@ -1,5 +1,5 @@
-//! The entry of a mapped user in his directory: what he signs on as there, and how it is seen that it was he. A name may have come to
-//! somebody else since the directory was read; a key never does.
+//! A mapped user's entry in the external directory: its bind name, and the check that a bind
+//! authenticated this entry. A name can be reassigned after the last sync, but a key never is.
 
 use ldap3::{Ldap, Scope, SearchEntry};
 use posthouse_directory::{Account, Origin, SourceKind, SourceSpec};
@@ -10,35 +10,36 @@ use posthouse_sources::{
 
 use super::Unproven;
 
-/// sAMAccountName: what Active Directory knows somebody by in `DOMAIN\name`.
+/// The attribute that holds the `name` in Active Directory's `DOMAIN\name`.
 const ACCOUNT_NAME: &str = "sAMAccountName";
 
-/// What he signs on as, and what is read of him then.
+/// The bind name of a mapped user, and the attributes that identify the entry after the bind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     kind: SourceKind,
-    /// What is bound as.
+    /// The bind name.
     pub(crate) name: String,
-    /// Where the directory had it when it was read.
+    /// The entry's DN at the last sync.
     pub(super) dn: String,
     pub(super) key: Vec<u8>,
-    /// Attributes that tell who it is.
+    /// The attributes that identify the entry.
     pub(super) attributes: Vec<String>,
 }
 
-/// What an entry tells.
+/// The result of comparing a directory entry with an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Whose {
-    /// It is that of the account.
+    /// The entry is the account's.
     His,
-    /// It is another one.
+    /// The entry belongs to another user.
     Another,
-    /// It has none of the keys that it was known by, but the reader may have seen more of them. These are there.
+    /// The account's key is not among the visible keys, which are listed here. The source's bind
+    /// account may be able to see more.
     Open(Vec<Vec<u8>>),
 }
 
 impl Entry {
-    /// `None`: the directory has no name to sign on with.
+    /// Returns the entry for a mapped account, or `None` if it has no bind name.
     pub(super) fn of(
         source: &SourceSpec,
         options: SourceOptions,
@@ -53,7 +54,8 @@ impl Entry {
                 options.attributes(Field::Key).into_iter().map(str::to_owned).collect()
             }
         };
-        // `name@REALM` could be the userPrincipalName of somebody else, which goes first (MS-ADTS §5.1.1.1.1).
+        // `name@REALM` is avoided because it could be another user's userPrincipalName, which takes
+        // precedence (MS-ADTS §5.1.1.1.1).
         let plain = match kind {
             SourceKind::ActiveDirectory => account.user()?.login_names.iter().find(|name| {
                 name.split_once('\\').is_some_and(|(domain, name)| {
@@ -67,12 +69,13 @@ impl Entry {
         (!name.is_empty()).then_some(Self { kind, name, dn, key, attributes })
     }
 
-    /// The same where it is said to be.
+    /// Returns the same entry with a different bind name.
     pub(super) fn at(&self, name: &str) -> Self {
         Self { name: name.to_owned(), ..self.clone() }
     }
 
-    /// Active Directory finds entries by their GUID (MS-ADTS §3.1.1.3.1.2.4), which stays when they move.
+    /// Returns the DN by which to address the entry. Active Directory accepts the GUID
+    /// (MS-ADTS §3.1.1.3.1.2.4), which survives moves.
     pub(super) fn object(&self) -> String {
         if self.kind == SourceKind::ActiveDirectory {
             return by_guid(&self.key).unwrap_or_else(|| self.dn.clone());
@@ -80,7 +83,7 @@ impl Entry {
         self.name.clone()
     }
 
-    /// What is shown of it to who is signed on; `None`: nothing.
+    /// Reads the entry as the bound user. Returns `None` if it is not visible.
     pub(super) async fn read(&self, ldap: &mut Ldap) -> Option<SearchEntry> {
         let attributes = self.attributes.clone();
         let found = ldap.search(&self.object(), Scope::Base, "(objectClass=*)", attributes).await;
@@ -105,19 +108,20 @@ impl Entry {
         if keys.contains(&self.key) { Whose::His } else { Whose::Open(keys) }
     }
 
-    /// Whether one of these keys has the form of the one that is known: then it may be from the same attribute.
+    /// Returns whether one of these keys has the same format as the account's key, and may
+    /// therefore come from the same attribute.
     pub(super) fn is_contradicted_by(&self, keys: &[Vec<u8>]) -> bool {
         keys.iter().any(|key| is_uuid(key) == is_uuid(&self.key))
     }
 }
 
-/// How Active Directory names an entry by its key.
+/// Returns Active Directory's `<GUID=…>` name for a key.
 pub(super) fn by_guid(key: &[u8]) -> Option<String> {
     let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
     (key.len() == 16).then(|| format!("<GUID={hex}>"))
 }
 
-/// Nothing to sign on with.
+/// Returns the error for an account that has no name to authenticate with.
 pub(super) fn nameless(text: &str) -> Unproven {
     Unproven::NotAsked(crate::Reason::Disabled(text.to_owned()))
 }

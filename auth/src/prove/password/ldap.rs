@@ -1,4 +1,5 @@
-//! A password verified by an LDAP bind (RFC 4513 §5.1.3, MS-ADTS §5.1.1.1.1), always under TLS.
+//! Verifies a password with an LDAP simple bind (RFC 4513 §5.1.3, MS-ADTS §5.1.1.1.1), always over
+//! TLS.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -28,41 +29,42 @@ use crate::{
     },
 };
 
-/// For asking a directory, over all controllers, the wait for the turn included.
-/// A little less than the five seconds that a sign-on may take: the cached verifier has to be looked at, too.
+/// The timeout for a verification across all controllers, including queueing. It is below the five
+/// seconds that a login may take, to leave time for checking the cached verifier.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(4);
-/// For the connection to one controller.
+/// The timeout for connecting to one controller.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// When the first is not there yet after this time, the next is connected to beside it.
+/// The delay after which a connection to the next controller is started in parallel.
 const HEDGE: Duration = Duration::from_millis(300);
-/// For finding controllers in DNS; those that were found before will do.
+/// The timeout for DNS discovery of controllers. After it, the previous result is used.
 const DISCOVER: Duration = Duration::from_millis(1_500);
-/// How long DNS is not asked again after it did not answer.
+/// How long DNS discovery is skipped after a failure.
 const DISCOVERED_FOR: Duration = Duration::from_secs(60);
-/// Most controllers that are tried.
+/// The maximum number of controllers that are tried.
 const MAX_CONTROLLERS: usize = 8;
 
-/// Most binds at the same time, over all sources.
+/// The maximum number of concurrent binds across all sources.
 const MAX_BINDS: usize = 32;
 
-/// What came of one controller.
+/// The outcome of a bind on one controller.
 enum Attempt {
-    /// It has spoken. Final, or the password would be tried twice.
+    /// The controller has or may have checked the password. The result is final, because a retry
+    /// would submit the password twice.
     Answered(Result<Option<SearchEntry>, Unproven>),
-    /// It never saw the password.
+    /// The controller did not check the password.
     Unreached(String),
 }
 
 type Prepared<'a> = (SemaphorePermit<'a>, Option<Arc<ClientConfig>>, VecDeque<String>);
 
-/// What DNS said of a source.
+/// The cached result of controller discovery for a source.
 #[derive(Clone)]
 struct Named {
-    /// What the source said of its controllers then: for another one it is no answer.
+    /// The source's configured controllers at the time. The result is invalid if they change.
     listed: Vec<String>,
     domain: String,
     controllers: Vec<String>,
-    /// Since when DNS has not answered.
+    /// The time of the last DNS failure.
     late: Option<Instant>,
 }
 
@@ -72,10 +74,10 @@ impl Named {
     }
 }
 
-/// Binds as users. Remembers which controller answered last.
+/// Performs LDAP binds as users, and remembers which controller responded last.
 pub(crate) struct Binder {
     good: Mutex<HashMap<SourceId, String>>,
-    /// What DNS said last, and since when it says nothing.
+    /// The last discovery result for each source.
     found: Mutex<HashMap<SourceId, Named>>,
     breakers: Breakers,
     places: Semaphore,
@@ -93,8 +95,9 @@ impl Default for Binder {
 }
 
 impl Binder {
-    /// Tries the controllers until one has seen the password, and reads what the user is shown of himself. [`Unproven::NotReached`] if
-    /// none did until then, [`Unproven::Unheard`] if it did not answer.
+    /// Tries the controllers until one has received the password, and then reads the user's own
+    /// entry. Returns [`VerifyError::Unreachable`] if none received it before the deadline, and
+    /// [`VerifyError::NoResponse`] if one did but did not respond.
     pub(crate) async fn bind(
         &self,
         source: &SourceSpec,
@@ -115,7 +118,7 @@ impl Binder {
                     tracing::warn!(target: "warning", controller, error, "controller is busy");
                     self.leave_alone(&controller, source.tls, &tls);
                 }
-                // It may have seen the password.
+                // The controller may have received the password.
                 Err(_) => {
                     self.leave_alone(&controller, source.tls, &tls);
                     return Err(Unproven::Unheard(format!("{controller} is too slow")));
@@ -124,7 +127,8 @@ impl Binder {
         }
     }
 
-    /// A connection to a controller that is there, for what is asked of one only; and the place that it takes.
+    /// Returns a permit and a connection to one reachable controller, for operations that must not
+    /// be retried on another.
     pub(crate) async fn connection(
         &self,
         source: &SourceSpec,
@@ -135,7 +139,7 @@ impl Binder {
         reached.map(|(_, ldap)| (place, ldap)).map_err(Unproven::NotReached)
     }
 
-    /// A place, how TLS is spoken, and who can be asked.
+    /// Acquires a permit and returns it with the TLS configuration and the candidate controllers.
     async fn prepare(
         &self,
         source: &SourceSpec,
@@ -159,7 +163,7 @@ impl Binder {
         Ok((place, tls, rest))
     }
 
-    /// Connects to controllers, each a little after the one before, until one is there.
+    /// Starts staggered connection attempts to the candidates and returns the first that succeeds.
     async fn reach(
         &self,
         source: &SourceSpec,
@@ -213,7 +217,7 @@ impl Binder {
         }
     }
 
-    /// Asks a controller nothing more before it has answered a question without a password.
+    /// Skips a controller until it has responded to an anonymous probe.
     fn leave_alone(&self, controller: &str, tls: SourceTls, config: &Option<Arc<ClientConfig>>) {
         self.good.lock().retain(|_, good| good != controller);
         let (name, config) = (controller.to_owned(), config.clone());
@@ -223,7 +227,8 @@ impl Binder {
         });
     }
 
-    /// `host` or `host:port`: the near ones first, and of these the one that answered last.
+    /// Returns the controllers as `host` or `host:port`. The nearest come first, led by the one
+    /// that responded last.
     pub(crate) async fn controllers(&self, source: &SourceSpec) -> Result<Vec<String>, String> {
         let known = self.found.lock().get(&source.id).cloned();
         let known = known.filter(|known| known.is_of(source));
@@ -240,7 +245,7 @@ impl Binder {
                 found.truncate(MAX_CONTROLLERS);
                 (found, None)
             }
-            // nobody waits for DNS again before a while has passed
+            // The cached result is used without querying DNS until the backoff has passed.
             (Err(_), Some(known)) => (known.controllers, Some(Instant::now())),
             (Err(error), None) => return Err(error),
         };
@@ -253,7 +258,7 @@ impl Binder {
 
 async fn try_one(ldap: &mut ldap3::Ldap, entry: &Entry, password: &str) -> Attempt {
     match ldap.with_controls(policy::request()).simple_bind(&entry.name, password).await {
-        // It has not looked at the password.
+        // The controller has not checked the password.
         Ok(result) if matches!(result.rc, code::BUSY | code::UNAVAILABLE) => {
             Attempt::Unreached(format!("result {}", result.rc))
         }
@@ -261,7 +266,7 @@ async fn try_one(ldap: &mut ldap3::Ldap, entry: &Entry, password: &str) -> Attem
             Ok(()) => Attempt::Answered(Ok(entry.read(ldap).await)),
             Err(reason) => Attempt::Answered(Err(Unproven::Answered(reason))),
         },
-        // It may have seen the password: no other is asked.
+        // The controller may have received the password, so no other is tried.
         Err(error) => Attempt::Answered(Err(Unproven::Unheard(error.to_string()))),
     }
 }
@@ -275,7 +280,7 @@ async fn connect_in_time(
     connected.unwrap_or_else(|_| Err("no connection in time".to_owned()))
 }
 
-/// Whether a controller answers a question that anybody may ask (RFC 4512 §5.1), whatever it says.
+/// Returns whether a controller sends any response to an anonymous root DSE query (RFC 4512 §5.1).
 async fn answers(controller: &str, tls: SourceTls, config: &Option<Arc<ClientConfig>>) -> bool {
     let Ok(mut ldap) = connect_in_time(controller, tls, config).await else { return false };
     let asked = ldap.search("", ldap3::Scope::Base, "(objectClass=*)", ["namingContexts"]);
@@ -301,7 +306,7 @@ async fn connect(
     let url = format!("{scheme}://{controller}");
     let connected = LdapConnAsync::with_settings(settings, &url).await;
     let (connection, ldap) = connected.map_err(|error| tls_error(controller, error).to_string())?;
-    // Ends when `ldap` is dropped.
+    // The task ends when `ldap` is dropped.
     tokio::spawn(async move {
         if let Err(error) = connection.drive().await {
             tracing::debug!(target: "debug", %error, "connection to a controller ended");
@@ -310,7 +315,7 @@ async fn connect(
     Ok(ldap)
 }
 
-/// TLS that believes these authorities only; `None`: the system's.
+/// Returns a TLS configuration that trusts only these CAs, or `None` to use the system's roots.
 fn client_config(ca: &str) -> Result<Option<Arc<ClientConfig>>, Unproven> {
     let unusable = |e: String| Unproven::misconfigured(format!("the source's CA: {e}"));
     posthouse_sources::client_config(ca).map_err(unusable)

@@ -1,4 +1,4 @@
-//! Passwords of local users: argon2id verifiers.
+//! Argon2id verifiers for the passwords of local users.
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use crate::{
     prove::password::text::{Password, prepare},
 };
 
-/// Most sign-ons that wait for a processor; about three seconds of work on two of them.
+/// The maximum number of queued verifications, which is about three seconds of work on two cores.
 const MAX_WAITING: usize = 256;
-/// Between two tries to get a place for a new verifier.
+/// The delay between attempts to queue the hashing of a new password.
 const PAUSE: Duration = Duration::from_millis(20);
-/// A verifier that no password fits: not in PHC format.
+/// A verifier that matches no password, because it is not in PHC format.
 const NOBODY: &str = "!";
 
-/// What one verification costs.
+/// The Argon2id cost parameters.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cost {
     pub(crate) memory_kib: u32,
@@ -29,17 +29,18 @@ pub(crate) struct Cost {
 }
 
 impl Default for Cost {
-    /// 19 MiB, two passes, one lane: OWASP's recommendation for argon2id; 15 to 40 ms.
+    /// Returns OWASP's recommendation for Argon2id: 19 MiB, two passes and one lane. One hash takes
+    /// 15 to 40 ms.
     fn default() -> Self {
         Self { memory_kib: 19 * 1024, passes: 2 }
     }
 }
 
-/// Makes and checks verifiers on a bounded pool.
+/// Computes and checks verifiers on a bounded pool.
 pub(crate) struct Local {
     pool: Pool,
     hasher: Argon2<'static>,
-    /// What is checked when there is nobody to check, so that it takes the same time.
+    /// The verifier that is checked when there is no real one, so that the timing is the same.
     dummy: String,
 }
 
@@ -55,8 +56,8 @@ impl Local {
         Ok(Self { pool: Pool::per_core(MAX_WAITING), hasher, dummy })
     }
 
-    /// A new verifier. Waits for its turn however much there is to do: a password that was silently not set would keep
-    /// its owner out.
+    /// Computes a verifier. This waits however long the pool is overloaded, because silently
+    /// failing to set a password would lock its owner out.
     pub(crate) async fn hash(&self, password: &str) -> PasswordVerifier {
         loop {
             let (text, hasher) = (prepare(password), self.hasher.clone());
@@ -71,7 +72,8 @@ impl Local {
         }
     }
 
-    /// Whether the password fits the verifier. Without one, or with one that cannot be read, it takes as long and says no.
+    /// Returns whether the password matches the verifier. A missing or malformed verifier takes the
+    /// same time and does not match.
     pub(crate) async fn verify(
         &self,
         verifier: Option<&PasswordVerifier>,

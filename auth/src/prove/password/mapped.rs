@@ -1,4 +1,4 @@
-//! Passwords of mapped users: the directory that they come from verifies them.
+//! Verifies the passwords of mapped users against their external directory.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::{
     },
 };
 
-/// One try at the source that the account comes from, or a mistake would count twice there. Only where the entry has moved away from the name
-/// that it had is there another one.
+/// Verifies a password with a single attempt at the account's source, so that a typo counts only
+/// once there. A second attempt is made only if the entry has been moved or renamed.
 pub(crate) async fn verify(
     directories: &Directories,
     account: &Account,
@@ -28,7 +28,7 @@ pub(crate) async fn verify(
 ) -> Result<(), Unproven> {
     let source = source_of(&directories.ground, account)
         .ok_or_else(|| Unproven::misconfigured("the account's source was removed"))?;
-    // An ordinary directory need not have a realm.
+    // A generic LDAP directory need not have a Kerberos realm.
     let has_realm = source.kind != SourceKind::Ldap;
     if has_realm && directories.ground.people.flag(key::PASSWORD_BY_KERBEROS) {
         return by_kerberos(directories, account, password, deadline).await;
@@ -45,7 +45,8 @@ pub(crate) async fn verify(
     };
     let seen = (&entry, &refused);
     match reader::look_for(directories, &source, account, seen, deadline).await {
-        // It is found by its key, so it is the right one; and the first try was nobody's.
+        // The entry was found by its key, so it is the right one, and the first attempt did not
+        // count against it.
         Some(present) => {
             directories.binder.bind(&source, &present, sent, deadline).await.map(|_| ())
         }
@@ -53,12 +54,13 @@ pub(crate) async fn verify(
     }
 }
 
-/// Most directories say the same of a name that nobody has and of a wrong password.
+/// Returns whether the error could be caused by a stale bind name. Most directories report an
+/// unknown name in the same way as a wrong password.
 fn is_of_the_name(reason: &Reason) -> bool {
     matches!(reason, Reason::WrongPassword | Reason::Directory(DirectoryRefusal::Gone))
 }
 
-/// What an administrator decided about a source.
+/// Returns the options that an administrator has configured for a source.
 pub(crate) fn options_of(ground: &Ground, source: &SourceSpec) -> Result<SourceOptions, Unproven> {
     match ground.people.document(Space::SourceOptions, source.id.0.as_bytes()) {
         None => Ok(SourceOptions::default()),
@@ -72,13 +74,13 @@ pub(crate) fn source_of(ground: &Ground, account: &Account) -> Option<Arc<Source
     ground.people.sources().into_iter().find(|spec| spec.id == *source)
 }
 
-/// The first one: that of the login name.
+/// Returns the account's first principal, which corresponds to its login name.
 pub(super) fn principal_of(account: &Account) -> Option<&str> {
     account.user()?.principals.first().map(String::as_str)
 }
 
-/// Gets a ticket for our own service with the password, and accepts it with our own keytab: a forged answer of a KDC has no such
-/// ticket.
+/// Obtains a ticket for a local service with the password and verifies it with the keytab. A
+/// spoofed KDC cannot produce such a ticket.
 async fn by_kerberos(
     directories: &Directories,
     account: &Account,
@@ -92,7 +94,7 @@ async fn by_kerberos(
     let name = principal_of(account).ok_or_else(|| nameless("no Kerberos principal"))?.to_owned();
     let password = password.clone();
     let prove = move || match kerberos::prove_password(&name, password.as_sent(), acceptor) {
-        // Some KDCs say so whatever the password is.
+        // Some KDCs report expiry without checking the password.
         Err(expired @ Unproven::Answered(Reason::PasswordExpired)) => {
             kerberos::kpasswd::prove_old(&name, password.as_sent())?;
             Err(expired)

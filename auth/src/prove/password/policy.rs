@@ -1,21 +1,21 @@
-//! Why a password is refused, as servers with a password policy tell it beside the result (draft-behera-ldap-password-policy §6). OpenLDAP
-//! says nothing else about it.
+//! The LDAP password policy control, in which a server reports why it rejected a password
+//! (draft-behera-ldap-password-policy §6). OpenLDAP gives the cause nowhere else.
 
 use ldap3::controls::{Control, RawControl};
 
 use crate::Reason;
 
-/// Both the question and the answer.
+/// The OID of both the request control and the response control.
 const OID: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
-/// Tag of `error [1] ENUMERATED`.
+/// The tag of `error [1] ENUMERATED`.
 const ERROR: u8 = 0x81;
 
-/// Asks for it. Servers that do not know it pass it over.
+/// Returns the request control. It is not critical, so servers that do not support it ignore it.
 pub(super) fn request() -> RawControl {
     RawControl { ctype: OID.to_owned(), crit: false, val: None }
 }
 
-/// What the answer says, if it says why.
+/// Returns the error reported in the response control, if any.
 pub(super) fn told(controls: &[Control]) -> Option<Reason> {
     let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == OID)?;
     match error(raw.val.as_deref()?)? {
@@ -25,7 +25,8 @@ pub(super) fn told(controls: &[Control]) -> Option<Reason> {
     }
 }
 
-/// SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }, all of it short.
+/// Extracts `error` from `SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }`.
+/// All lengths are in short form.
 fn error(value: &[u8]) -> Option<u8> {
     let (&[0x30, length], mut rest) = value.split_first_chunk::<2>()? else { return None };
     if usize::from(length) != rest.len() {
@@ -51,7 +52,7 @@ mod tests {
             (&[0x30, 3, 0x81, 1, 1][..], Some("locked_out")),
             (&[0x30, 3, 0x81, 1, 0], Some("password_expired")),
             (&[0x30, 3, 0x81, 1, 2], Some("password_expired")),
-            // with the warning before it
+            // A warning precedes the error.
             (&[0x30, 8, 0xa0, 3, 0x81, 1, 5, 0x81, 1, 1], Some("locked_out")),
             (&[0x30, 5, 0xa0, 3, 0x80, 1, 5], None),
             (&[0x30, 3, 0x81, 1, 7], None),

@@ -1,6 +1,8 @@
-//! What a source's account for reading sees, where a sign-on leaves something open: whose entry it was, and where an entry is.
+//! Lookups as the source's bind account that resolve what a user's bind leaves open: which entry
+//! was authenticated, and where an entry has moved.
 //!
-//! Users may read less of themselves than that account, and whoever is above a renamed branch is not changed by it.
+//! Users may be able to read less of their own entry than that account can, and renaming a subtree
+//! does not modify the entries in it.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -23,24 +25,24 @@ use super::{
 };
 use crate::Reason;
 
-/// How long a recognized entry need not be looked at again.
+/// How long a confirmed entry is trusted without another lookup.
 const RECOGNIZED_FOR: Duration = Duration::from_secs(3_600);
-/// How long a refused password of an account for reading is not tried again.
+/// How long a rejected password of a source's bind account is not retried.
 const REFUSED_FOR: Duration = Duration::from_secs(300);
-/// Most entries that are remembered.
+/// The maximum number of cached entries.
 const MAX_REMEMBERED: usize = 65_536;
 
-/// Who signed on by this name, and what he was shown of his own keys.
+/// The bind name of a confirmed entry, the keys visible to the user, and the expiry time.
 type Recognized = (String, Vec<Vec<u8>>, Timestamp);
 
-/// What was found out about entries. A node that has just begun finds it out anew.
+/// An in-memory cache of lookup results, which is rebuilt after a restart.
 #[derive(Default)]
 pub(crate) struct Places {
     recognized: Mutex<HashMap<AccountId, Recognized>>,
-    /// The name that the directory had for an entry when it was read, and the one that it has for it since.
+    /// For each moved entry, its bind name at the last sync and its current name.
     moved: Mutex<HashMap<AccountId, (String, String)>>,
-    /// Passwords of accounts for reading that were refused, sealed, and until when they are not tried again: strangers cannot have such an
-    /// account locked.
+    /// The encrypted bind passwords that were rejected, and until when they are not retried. This
+    /// prevents unauthenticated clients from getting the bind account locked.
     refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
 }
 
@@ -65,7 +67,7 @@ impl Places {
     }
 }
 
-/// The account's entry, by the name that it has as far as is known.
+/// Returns the account's entry with its most recently known bind name.
 pub(super) fn entry_of(
     directories: &Directories,
     source: &SourceSpec,
@@ -76,7 +78,7 @@ pub(super) fn entry_of(
     let mut moved = directories.places.moved.lock();
     match moved.get(&account.id) {
         Some((before, present)) if *before == entry.name => Ok(entry.at(present)),
-        // the directory was read since
+        // The directory has been synced since the move was cached.
         Some(_) => {
             moved.remove(&account.id);
             Ok(entry)
@@ -85,7 +87,8 @@ pub(super) fn entry_of(
     }
 }
 
-/// Whether it was the account's owner whom the directory let in, who was shown this of himself.
+/// Confirms that a successful bind authenticated the account's own entry. `visible` is the entry as
+/// the user could read it.
 pub(super) async fn confirm(
     directories: &Directories,
     source: &SourceSpec,
@@ -113,18 +116,20 @@ pub(super) async fn confirm(
         Ok(entry.read(&mut ldap).await)
     };
     let seen = timeout_at(deadline, look).await.unwrap_or_else(|_| Err(late()));
-    // Active Directory shows everybody his own entry: what is not shown is not his
+    // Active Directory lets every user read their own entry, so an invisible entry belongs to
+    // another user.
     let contradicted =
         source.kind == SourceKind::ActiveDirectory || entry.is_contradicted_by(&shown);
     let is_his = match seen {
         Ok(Some(seen)) => match entry.judge(Some(&seen)) {
             Whose::His => true,
             Whose::Another => false,
-            // it may see another kind of key than when the account came
+            // The bind account may see a different type of key from the one with which the account
+            // was imported.
             Whose::Open(keys) => !contradicted && !entry.is_contradicted_by(&keys),
         },
         Err(unproven) if contradicted => return Err(unproven),
-        // Nothing speaks against it.
+        // Nothing was found, so only the keys visible to the user decide.
         Ok(None) | Err(_) => !contradicted,
     };
     if !is_his {
@@ -135,8 +140,8 @@ pub(super) async fn confirm(
     Ok(())
 }
 
-/// The entry as it is to be signed on as, if the directory has it by another name than the one that it has `refused`. `None`: the refusal
-/// stands, and nothing more is tried.
+/// Returns the entry with its new bind name if it has been moved or renamed. Returns `None` if the
+/// rejection stands and no further attempt is to be made.
 pub(super) async fn look_for(
     directories: &Directories,
     source: &SourceSpec,
@@ -149,7 +154,8 @@ pub(super) async fn look_for(
         let seen = entry.read(&mut ldap).await;
         let is_there = entry.judge(seen.as_ref()) == Whose::His;
         if source.kind == SourceKind::ActiveDirectory {
-            // a name that is not known there, though it is that of the entry: its domain is called otherwise
+            // If the name is the entry's but the directory does not know it, the domain has a
+            // different name there, so the DN is used.
             let is_known = *refused != DirectoryRefusal::Gone.into();
             return seen.filter(|_| !(is_there && is_known)).map(|seen| seen.dn);
         }
@@ -164,7 +170,7 @@ pub(super) async fn look_for(
     Some(entry.at(&name))
 }
 
-/// Finds an entry by its key, where the source is read.
+/// Searches the source's bases for an entry by its key, and returns its DN.
 async fn search(
     directories: &Directories,
     source: &SourceSpec,
@@ -192,14 +198,14 @@ async fn search(
     None
 }
 
-/// One entry, as far as it is shown.
+/// Reads the visible attributes of one entry.
 pub(super) async fn read(ldap: &mut Ldap, dn: &str, attributes: &[&str]) -> Option<SearchEntry> {
     let found = ldap.search(dn, Scope::Base, "(objectClass=*)", attributes.to_vec()).await.ok()?;
     found.0.into_iter().next().map(SearchEntry::construct)
 }
 
-/// A connection that the source's account for reading has signed on to, and the place that it takes. `None`: its password is not known
-/// here.
+/// Returns a permit and a connection that is bound as the source's bind account. Returns `None` if
+/// that account's password is not available.
 pub(super) async fn connect<'a>(
     directories: &'a Directories,
     source: &SourceSpec,
@@ -209,7 +215,7 @@ pub(super) async fn connect<'a>(
     Ok(sign_on(directories, source, &mut ldap).await?.then_some((place, ldap)))
 }
 
-/// Signs on as the source's account for reading. False: its password is not known here.
+/// Binds as the source's bind account. Returns `false` if its password is not available.
 pub(super) async fn sign_on(
     directories: &Directories,
     source: &SourceSpec,

@@ -1,41 +1,42 @@
-//! Why a directory lets somebody not sign on by a password, though it does not say that the password is wrong.
+//! Reasons other than a wrong password for which an external directory rejects a password login.
 
 use serde::Serialize;
 
-/// Why a directory lets somebody not sign on by a password, though it does not say that the password is wrong.
+/// A reason other than a wrong password for which an external directory rejects a password login.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub enum DirectoryRefusal {
-    /// Protected Users of Active Directory, or an authentication policy.
+    /// The account is in Active Directory's Protected Users group or is restricted by an
+    /// authentication policy.
     #[error("the directory takes no password of this account, only tickets")]
     TicketsOnly,
-    /// Log-on hours.
+    /// The login is outside the account's logon hours.
     #[error("the directory forbids this time of day")]
     Hours,
-    /// A list of computers.
+    /// The account is restricted to certain workstations.
     #[error("the directory lets the user sign on at other computers only")]
     Computer,
-    /// A right that the controller asks for.
+    /// The user lacks a logon right on the domain controller.
     #[error("the user has no right to sign on at the domain controller")]
     Right,
-    /// More groups than fit into an access token of Windows.
+    /// The user is in more groups than fit into a Windows access token.
     #[error("the user is in too many groups")]
     TooManyGroups,
-    /// There is nothing to compare with.
+    /// The entry has no password.
     #[error("the directory has no password of this account")]
     NoPassword,
-    /// Removed, or out of sight.
+    /// The entry was deleted or is not visible.
     #[error("the account is gone from the directory")]
     Gone,
-    /// The name that is signed on with belongs to another entry.
+    /// The bind name belongs to a different entry.
     #[error("in the directory somebody else has the account's name")]
     NameOfAnother,
-    /// An answer, but none about the password; in words.
+    /// The directory responded without checking the password. The field describes the response.
     #[error("the directory did not look at the password: {0}")]
     NotLookedAt(String),
 }
 
 impl DirectoryRefusal {
-    /// For metrics.
+    /// Returns the label used in metrics.
     pub(crate) const fn label(&self) -> &'static str {
         match self {
             Self::TicketsOnly => "tickets_only",
@@ -50,7 +51,7 @@ impl DirectoryRefusal {
         }
     }
 
-    /// Whether it is the account that the directory does not let in.
+    /// Returns whether the directory denies access to the account itself.
     pub(crate) const fn shuts_out(&self) -> bool {
         !matches!(self, Self::NameOfAnother | Self::NotLookedAt(_))
     }

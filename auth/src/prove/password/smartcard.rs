@@ -1,4 +1,5 @@
-//! Active Directory refuses every password of who may use a smart card only, as if it were wrong. What it says of the account tells why.
+//! Detects accounts that require a smart card. Active Directory rejects every password of such an
+//! account as wrong, so the cause must be read from the account's flags.
 
 use posthouse_directory::{Account, SourceKind};
 use tokio::time::{Instant, timeout_at};
@@ -13,7 +14,8 @@ use super::{
 /// ADS_UF_SMARTCARD_REQUIRED (MS-ADTS §2.2.16).
 const SMARTCARD_REQUIRED: i64 = 0x0004_0000;
 
-/// Whether a wrong password of this account could have been a right one. One account at a time: others are not looked at meanwhile.
+/// Returns whether the account requires a smart card, in which case a rejected password may have
+/// been correct. Only one lookup runs at a time, and concurrent calls return `false`.
 pub(crate) async fn is_the_cause(directories: &Directories, account: &Account) -> bool {
     let is_active = |kind| kind == SourceKind::ActiveDirectory;
     if !source_of(&directories.ground, account).is_some_and(|source| is_active(source.kind)) {

@@ -1,22 +1,22 @@
-//! Names and passwords as they come from a client.
+//! Validation and normalisation of the names and passwords that clients send.
 
 use unicode_normalization::UnicodeNormalization;
 use zeroize::Zeroizing;
 
 use crate::Reason;
 
-/// Longest password in bytes.
+/// The maximum length of a password, in bytes.
 pub(crate) const MAX_PASSWORD: usize = 1024;
-/// Longest name in bytes.
+/// The maximum length of a name, in bytes.
 pub(crate) const MAX_NAME: usize = 1024;
 
-/// A password as the client sent it. Wiped when dropped, never shown.
+/// A password as the client sent it. It is zeroized on drop and never displayed.
 #[derive(Clone)]
 pub(crate) struct Password(Zeroizing<String>);
 
 impl Password {
-    /// Refuses what is too long, holds NUL, or is empty (an LDAP bind with an empty password succeeds without
-    /// proving anything: RFC 4513 §5.1.2).
+    /// Rejects a password that is too long, contains NUL or is empty. An LDAP bind with an empty
+    /// password succeeds without authenticating (RFC 4513 §5.1.2).
     pub(crate) fn new(text: &str) -> Result<Self, Reason> {
         if text.is_empty() {
             return Err(Reason::WrongPassword);
@@ -30,13 +30,14 @@ impl Password {
         Ok(Self(Zeroizing::new(text.to_owned())))
     }
 
-    /// As the client sent it: what a directory gets.
+    /// Returns the unmodified password, which is the form sent to an external directory.
     pub(crate) fn as_sent(&self) -> &str {
         &self.0
     }
 
-    /// RFC 8265 §4.2 OpaqueString, so that the same key strokes are the same password on every system: spaces of other
-    /// scripts become U+0020, then NFC.
+    /// Applies the OpaqueString profile (RFC 8265 §4.2), so that the same keystrokes give the same
+    /// password on every system. Non-ASCII spaces become U+0020, and the result is normalised to
+    /// NFC.
     pub(crate) fn prepared(&self) -> Zeroizing<String> {
         prepare(&self.0)
     }
@@ -48,7 +49,7 @@ pub(crate) fn prepare(text: &str) -> Zeroizing<String> {
     Zeroizing::new(text.chars().map(space).nfc().collect())
 }
 
-/// Refuses names that no directory can hold.
+/// Rejects names that no directory can store.
 pub(crate) fn check_name(name: &str) -> Result<(), Reason> {
     if name.is_empty() || name.len() > MAX_NAME {
         return Err(Reason::Malformed("the name is empty or too long".to_owned()));

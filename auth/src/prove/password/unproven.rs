@@ -1,28 +1,28 @@
-//! Why a directory has not found a password right.
+//! The ways in which password verification by an external directory can fail.
 
 use crate::Reason;
 
-/// What came of asking a directory, other than that the password is right. Whatever this node keeps about the password counts only
-/// where nobody could be asked: an answer is an answer.
+/// A failure to verify a password with an external directory. The cached verifier may be used only
+/// if the directory gave no response, and never overrides a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unproven {
-    /// There was no connection, or no answer: nobody has judged the password.
+    /// No controller could be reached, so the password was not checked.
     NotReached(String),
-    /// It was sent, and no answer came: the directory may have counted it.
+    /// The password was sent but no response arrived. The directory may have counted a failure.
     Unheard(String),
-    /// It was not sent, for a cause that is this node's own.
+    /// The password was not sent, for a reason local to this node.
     NotAsked(Reason),
-    /// The directory has answered.
+    /// The directory responded with a rejection.
     Answered(Reason),
 }
 
 impl Unproven {
-    /// Nothing can be proven as this node is set up.
+    /// Returns the error for a local configuration that makes verification impossible.
     pub(crate) fn misconfigured(text: impl Into<String>) -> Self {
         Self::NotAsked(Reason::DirectoryDown(text.into()))
     }
 
-    /// As it is recorded.
+    /// Converts the error to the form in which it is recorded.
     pub(crate) fn into_reason(self) -> Reason {
         match self {
             Self::NotReached(text) | Self::Unheard(text) => Reason::DirectoryDown(text),
@@ -30,7 +30,8 @@ impl Unproven {
         }
     }
 
-    /// The directory itself does not let the account in: what it found right before counts no longer.
+    /// Returns whether the directory denies access to the account itself, which invalidates its
+    /// cached verifier.
     pub(crate) fn shuts_out(&self) -> bool {
         let Self::Answered(reason) = self else { return false };
         match reason {

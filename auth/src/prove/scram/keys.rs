@@ -1,7 +1,8 @@
-//! What is kept for SCRAM-SHA-256 (RFC 5802 §3): salt, iterations, StoredKey, ServerKey. Sealed, in a document of the account.
+//! The stored SCRAM-SHA-256 credential (RFC 5802 §3): salt, iteration count, StoredKey and
+//! ServerKey. The keys are encrypted in a document of the account.
 //!
-//! It belongs to one verifier of the password, which it names: however the password is changed, what was derived from the one
-//! before is worth nothing from then on.
+//! The document identifies the password verifier from which it was derived, so any password change
+//! invalidates it.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Account, AccountId, Change};
@@ -20,26 +21,27 @@ use crate::{
     prove::password::text::Password,
 };
 
-/// What new keys are made with; RFC 7677 §4 asks for 4096 at least. The client pays for it at every sign-on. Names that nobody
-/// has are answered with this number: with another one, keys made before would be told apart from them until they are made anew.
+/// The iteration count for new keys. RFC 7677 §4 requires at least 4096, and the client bears the
+/// cost at every login. Unknown names also receive this count, so changing it would make existing
+/// keys distinguishable from unknown names until they are regenerated.
 pub(crate) const ITERATIONS: u32 = 16_384;
-/// Less is not believed, and more would keep a client busy for minutes.
+/// The accepted iteration counts. Fewer are insecure, and more would occupy a client for minutes.
 const ITERATIONS_TAKEN: std::ops::RangeInclusive<u32> = 4_096..=1_000_000;
 pub(crate) const SALT_LEN: usize = 16;
 
-/// As it stands in the document.
+/// The stored form of the SCRAM keys.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Kept {
     salt: String,
     iterations: u32,
-    /// StoredKey and ServerKey.
+    /// The encrypted StoredKey and ServerKey.
     sealed: String,
-    /// Hash of the password's verifier.
+    /// The hash of the password verifier.
     verifier: String,
 }
 
-/// Keys of somebody, or of nobody.
+/// The SCRAM keys of a user, or dummy keys for a name that has none.
 pub(crate) struct Keys {
     pub(crate) salt: Vec<u8>,
     pub(crate) iterations: u32,
@@ -55,7 +57,7 @@ impl Drop for Keys {
 }
 
 impl Keys {
-    /// §3: SaltedPassword, ClientKey, StoredKey, ServerKey.
+    /// Derives SaltedPassword, ClientKey, StoredKey and ServerKey (§3).
     pub(crate) fn derive(password: &Password, salt: &[u8], iterations: u32) -> Option<Self> {
         let text = prepared(password);
         let mut salted = Zeroizing::new([0; HASH_LEN]);
@@ -67,7 +69,7 @@ impl Keys {
         Some(Self { salt: salt.to_vec(), iterations, stored, server })
     }
 
-    /// Those of an account, if its present password has some.
+    /// Loads the keys of the account's current password, if there are any.
     pub(crate) fn of(ground: &Ground, account: &Account) -> Option<Self> {
         let kept: Kept = ground.credential(account.id, fixed::SCRAM_SHA_256)?;
         if kept.verifier != verifier_of(account)? || !ITERATIONS_TAKEN.contains(&kept.iterations) {
@@ -81,20 +83,21 @@ impl Keys {
         Some(Self { salt, iterations: kept.iterations, stored: *stored, server })
     }
 
-    /// §3: the proof is ClientKey XOR HMAC(StoredKey, AuthMessage). Constant time.
+    /// Verifies the client proof, which is ClientKey XOR HMAC(StoredKey, AuthMessage) (§3), in
+    /// constant time.
     pub(crate) fn accept(&self, proof: &[u8; HASH_LEN], auth_message: &[u8]) -> bool {
         let mut client = hmac(&self.stored, auth_message);
         client.iter_mut().zip(proof).for_each(|(key, proof)| *key ^= proof);
         subtle::ConstantTimeEq::ct_eq(&hash(&client)[..], &self.stored[..]).into()
     }
 
-    /// What proves to the client that we know its keys.
+    /// Computes the ServerSignature, which proves to the client that the server knows its keys.
     pub(crate) fn signature(&self, auth_message: &[u8]) -> [u8; HASH_LEN] {
         hmac(&self.server, auth_message)
     }
 }
 
-/// Keys for a new local password, unless settings say that there is no SCRAM.
+/// Derives the keys for a new local password, unless SCRAM is disabled.
 pub(crate) fn local_keys(ground: &Ground, password: &Password) -> Option<Keys> {
     if Wanted::of(ground) == Wanted::Never {
         return None;
@@ -104,7 +107,8 @@ pub(crate) fn local_keys(ground: &Ground, password: &Password) -> Option<Keys> {
     Keys::derive(password, &salt, ITERATIONS)
 }
 
-/// Keeps the keys of an account's present password; without any, those of the password before go.
+/// Returns the change that stores the keys of the account's current password. If `keys` is `None`,
+/// the change removes the previous keys.
 pub(crate) fn keep(ground: &Ground, account: &Account, keys: Option<&Keys>) -> Option<Change> {
     let Some(keys) = keys else {
         let kept: Option<Kept> = ground.credential(account.id, fixed::SCRAM_SHA_256);
@@ -120,7 +124,8 @@ pub(crate) fn keep(ground: &Ground, account: &Account, keys: Option<&Keys>) -> O
     put(account.id, fixed::SCRAM_SHA_256, Some(&kept))
 }
 
-/// As settings say, after a password was proven; `None` if nothing is missing.
+/// Returns the change that brings the stored keys in line with the setting after a password was
+/// verified, or `None` if no change is needed.
 pub(crate) fn complete(ground: &Ground, account: &Account, password: &Password) -> Option<Change> {
     if Wanted::of(ground) != Wanted::Never && has_keys(ground, account) {
         return None;
@@ -128,20 +133,20 @@ pub(crate) fn complete(ground: &Ground, account: &Account, password: &Password) 
     keep(ground, account, local_keys(ground, password).as_ref())
 }
 
-/// Whether there are keys of the present password; they are not opened.
+/// Returns whether keys are stored for the current password, without decrypting them.
 pub(crate) fn has_keys(ground: &Ground, account: &Account) -> bool {
     let kept: Option<Kept> = ground.credential(account.id, fixed::SCRAM_SHA_256);
     kept.is_some_and(|kept| verifier_of(account).is_some_and(|verifier| verifier == kept.verifier))
 }
 
-/// RFC 7677 asks for SASLprep (RFC 4013). It knows no letters newer than Unicode 3.2: what it cannot prepare goes as it is, as
-/// clients send it then.
+/// Applies SASLprep (RFC 4013), as RFC 7677 requires. SASLprep covers only Unicode 3.2, so a
+/// password that it rejects is used unchanged, as clients do.
 fn prepared(password: &Password) -> Zeroizing<String> {
     let text = password.as_sent();
     Zeroizing::new(stringprep::saslprep(text).map_or_else(|_| text.to_owned(), |t| t.into_owned()))
 }
 
-/// Keys of one account are of no use in a document of another.
+/// Returns the encryption context, which binds the keys to one account.
 fn context(account: AccountId) -> String {
     format!("scram-sha-256:{}", account.0)
 }

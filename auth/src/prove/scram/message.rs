@@ -1,49 +1,50 @@
-//! SCRAM messages (RFC 5802 §7): bytes ↔ types. Nothing in here decides.
+//! Parses and encodes SCRAM messages (RFC 5802 §7). This module makes no policy decisions.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 
 use crate::{Reason, prove::password::text::MAX_NAME};
 
-/// Longest message of a client: two names, a nonce, and what a channel binding may need.
+/// The maximum length of a client message, which allows for two names, a nonce and channel binding
+/// data.
 const MAX_MESSAGE: usize = 4 * 1024;
-/// Longest nonce of a client.
+/// The maximum length of a client nonce.
 const MAX_NONCE: usize = 256;
-/// Octets of a proof: SHA-256.
+/// The length of a SHA-256 hash, and thus of a proof, in octets.
 pub(crate) const HASH_LEN: usize = 32;
 
-/// What the client says of channel binding (gs2-cbind-flag).
+/// The client's channel binding flag (gs2-cbind-flag).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flag<'a> {
-    /// `n`: it cannot.
+    /// `n`: the client does not support channel binding.
     Unable,
-    /// `y`: it can, and thinks that we cannot.
+    /// `y`: the client supports channel binding but believes that the server does not.
     Unused,
-    /// `p=`: it does, by this type.
+    /// `p=`: the client uses this channel binding type.
     Used(&'a str),
 }
 
-/// client-first-message.
+/// A parsed client-first-message.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ClientFirst<'a> {
     pub(crate) flag: Flag<'a>,
-    /// Whom to act as; empty: the same.
+    /// The authorization identity. It is empty if the client acts as itself.
     pub(crate) authzid: String,
     pub(crate) name: String,
     pub(crate) nonce: &'a str,
-    /// Flag and authzid as they were sent, with the comma behind them.
+    /// The flag and authzid as sent, including the trailing comma.
     pub(crate) gs2_header: &'a str,
-    /// All the rest.
+    /// The client-first-message-bare.
     pub(crate) bare: &'a str,
 }
 
-/// client-final-message.
+/// A parsed client-final-message.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ClientFinal<'a> {
-    /// gs2-header and channel binding data again.
+    /// The gs2-header followed by the channel binding data.
     pub(crate) binding: Vec<u8>,
     pub(crate) nonce: &'a str,
     pub(crate) proof: [u8; HASH_LEN],
-    /// All but the proof.
+    /// The client-final-message-without-proof.
     pub(crate) without_proof: &'a str,
 }
 
@@ -66,7 +67,8 @@ pub(crate) fn client_first(input: &[u8]) -> Result<ClientFirst<'_>, Reason> {
         named => saslname(attribute(named, 'a')?)?,
     };
     let mut attributes = bare.split(',');
-    // §5.1: an extension that must be understood comes first, and there is none that we understand
+    // A mandatory extension would come first (§5.1). None is supported, so such a message fails
+    // here.
     let name = saslname(attribute(attributes.next().unwrap_or_default(), 'n')?)?;
     let nonce = attribute(attributes.next().unwrap_or_default(), 'r')?;
     if nonce.is_empty() || nonce.len() > MAX_NONCE || !is_printable(nonce) {
@@ -89,12 +91,12 @@ pub(crate) fn client_final(input: &[u8]) -> Result<ClientFinal<'_>, Reason> {
     Ok(ClientFinal { binding, nonce, proof, without_proof })
 }
 
-/// server-first-message.
+/// Encodes a server-first-message.
 pub(crate) fn server_first(nonce: &str, salt: &[u8], iterations: u32) -> String {
     format!("r={nonce},s={},i={iterations}", STANDARD.encode(salt))
 }
 
-/// server-final-message.
+/// Encodes a server-final-message.
 pub(crate) fn server_final(signature: &[u8]) -> Vec<u8> {
     format!("v={}", STANDARD.encode(signature)).into_bytes()
 }
@@ -110,14 +112,14 @@ fn text(input: &[u8]) -> Result<&str, Reason> {
     Ok(text)
 }
 
-/// The value of `letter=value`.
+/// Returns the value of `letter=value`.
 fn attribute(text: &str, letter: char) -> Result<&str, Reason> {
     text.strip_prefix(letter)
         .and_then(|rest| rest.strip_prefix('='))
         .ok_or_else(|| malformed("a SCRAM attribute is missing or out of order"))
 }
 
-/// Undoes `=2C` and `=3D`; no other use of `=` is allowed.
+/// Decodes `=2C` and `=3D`. Any other use of `=` is an error.
 fn saslname(text: &str) -> Result<String, Reason> {
     if text.is_empty() || text.len() > MAX_NAME {
         return Err(malformed("the name is empty or too long"));
@@ -137,7 +139,7 @@ fn saslname(text: &str) -> Result<String, Reason> {
     Ok(out)
 }
 
-/// cb-name.
+/// Returns whether `name` is a valid cb-name.
 fn is_binding_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-'))
 }

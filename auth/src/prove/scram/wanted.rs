@@ -1,10 +1,10 @@
-//! Whether keys for SCRAM are wanted.
+//! The setting that enables SCRAM.
 
 use posthouse_directory::key;
 
 use crate::ground::Ground;
 
-/// What the setting says.
+/// The value of the SCRAM setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wanted {
     Auto,

@@ -1,16 +1,16 @@
-//! What holds on this node only, while the directory cannot be written: sessions that were made, and ends of sessions.
+//! Node-local storage for sessions and revocations while the directory is not writable.
 
 use std::collections::HashMap;
 
 use posthouse_cluster::Timestamp;
 
-/// Most sessions, and most ends, that are kept here. Beyond, the one that would be over first gives way.
+/// The maximum number of entries in one map. Beyond it, the entry that expires first is evicted.
 pub(super) const MAX_KEPT: usize = 10_000;
 
-/// Hash of a token.
+/// The hash of a session token.
 pub(super) type Key = [u8; 32];
 
-/// Values that expire, bounded. In memory: a restart forgets them.
+/// A bounded in-memory map whose entries expire. It is lost on restart.
 pub(super) struct Kept<T>(HashMap<Key, (T, Timestamp)>);
 
 impl<T> Default for Kept<T> {
@@ -39,7 +39,7 @@ impl<T: Clone> Kept<T> {
         self.0.remove(key).map(|(value, _)| value)
     }
 
-    /// A few of those that have not expired; those that have are forgotten.
+    /// Removes expired entries and returns up to `limit` of the remaining ones.
     pub(super) fn some(&mut self, most: usize, now: Timestamp) -> Vec<(Key, T)> {
         self.0.retain(|_, (_, expires)| *expires > now);
         self.0.iter().take(most).map(|(key, (value, _))| (*key, value.clone())).collect()

@@ -1,4 +1,4 @@
-//! How long a web session holds, and from where.
+//! The timeouts and network restriction of web sessions.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -8,27 +8,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::people::People;
 
-/// Longest time without a key or a click at a public computer, in seconds.
+/// The idle timeout on a public device.
 const PUBLIC_IDLE: u64 = 15 * 60;
 
-/// Whose computer it is, as its user said.
+/// The kind of device, as declared by the user at login.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Computer {
-    /// Nobody was asked.
+    /// The user was not asked.
     #[default]
     Unknown,
-    /// The user's own.
+    /// The user's private device.
     Own,
-    /// Others use it, too.
+    /// A device that other people also use.
     Public,
 }
 
-/// Where a web session is begun.
+/// The client that starts a web session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
-    /// The client.
+    /// The client's address.
     pub address: IpAddr,
-    /// Whose it is.
+    /// The kind of device.
     pub computer: Computer,
 }
 
@@ -39,7 +39,9 @@ impl From<IpAddr> for Seat {
 }
 
 impl Seat {
-    /// Networks are compared, not addresses: those of IPv6 change daily, and large offices have several.
+    /// Returns whether `address` is in the same /24 or /56 network as the login. Exact addresses
+    /// are not compared, because IPv6 addresses change daily and large offices have several
+    /// addresses.
     pub(super) fn is_near(self, address: IpAddr) -> bool {
         let first = self.address.to_canonical();
         let network = IpNet::new(first, if first.is_ipv4() { 24 } else { 56 });
@@ -47,17 +49,18 @@ impl Seat {
     }
 }
 
-/// How long the web sessions of somebody hold.
+/// The timeouts of a user's web sessions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terms {
-    /// From the sign-on.
+    /// The maximum lifetime from login.
     pub length: Duration,
-    /// From the last key or click, if that is limited.
+    /// The maximum time since the last key press or click, if it is limited.
     pub idle: Option<Duration>,
 }
 
 impl Terms {
-    /// The shortest of what the settings, the domain and the computer allow.
+    /// Returns the shortest timeouts allowed by the global settings, the domain and the kind of
+    /// device.
     pub(crate) fn of(people: &dyn People, domain: DomainId, computer: Computer) -> Self {
         let own = Appearance::of(domain, |key| people.document(Space::Appearance, key));
         let length = people.integer(key::WEB_SESSION).min(own.session_seconds.unwrap_or(u64::MAX));

@@ -1,4 +1,4 @@
-//! Whole exchanges with a client of our own (RFC 5802 §3, from the client's side).
+//! Complete SCRAM exchanges with a test client (the client side of RFC 5802 §3).
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{
 
 const PASSWORD: &str = "correct horse";
 
-/// What a client does. Broken in one way or another by the tests.
+/// A SCRAM client that tests can configure to misbehave.
 #[derive(Clone)]
 struct Client {
     name: &'static str,
@@ -38,7 +38,7 @@ impl Client {
         format!("{}n={},r={}", self.gs2_header, self.name, self.nonce)
     }
 
-    /// The last message, and what the server must answer.
+    /// Returns the client-final-message and the expected server-final-message.
     fn last(&self, challenge: &str) -> (String, Vec<u8>) {
         let attribute = |letter: &str| {
             let found = challenge.split(',').find_map(|part| part.strip_prefix(letter));
@@ -91,7 +91,7 @@ impl Client {
     }
 }
 
-/// Under TLS 1.3 with both kinds of channel binding.
+/// Returns a TLS 1.3 origin with both channel binding types.
 fn bound_origin() -> Origin {
     let facts = TlsFacts {
         end_point: Some(b"end point".to_vec()),
@@ -101,7 +101,8 @@ fn bound_origin() -> Origin {
     origin(Service::Imap, false).under_tls(facts)
 }
 
-/// anna has keys, old has a password of before, alice comes from a directory.
+/// Creates three users: `anna` has SCRAM keys, `old` has only a password verifier, and `alice` is
+/// mapped from a directory.
 async fn with_users() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
     let fake = Fake::new();
     let (auth, folder) = authenticator(fake.clone()).await;
@@ -162,7 +163,7 @@ async fn a_local_user_signs_on_with_and_without_channel_binding() {
             &bound,
             Err("not_available"),
         ),
-        // somebody has taken -PLUS out of the list
+        // An attacker has removed -PLUS from the mechanism list.
         ("downgrade", Client::bound("y,,", b""), "SCRAM-SHA-256", &bound, Err("channel_binding")),
         ("no binding here", Client::bound("y,,", b""), "SCRAM-SHA-256", &tls, Ok("anna")),
         (
@@ -271,7 +272,7 @@ async fn keys_follow_the_password_and_come_with_the_next_sign_on_where_they_are_
     }
     assert_eq!(old.run(&auth, "SCRAM-SHA-256", &tls).await, Ok("old".to_owned()));
 
-    // A password that was changed by whatever way: the keys of the one before are worth nothing.
+    // Any password change invalidates the keys of the previous password.
     let anna = auth.inner.people.login("anna").unwrap();
     let verifier = auth.hash_password("another").await;
     let change = posthouse_directory::Change::SetPassword { account: anna.id, verifier };
@@ -282,7 +283,7 @@ async fn keys_follow_the_password_and_come_with_the_next_sign_on_where_they_are_
     let got = Client::new("anna", "a third").run(&auth, "SCRAM-SHA-256", &tls).await;
     assert_eq!(got, Ok("anna".to_owned()));
 
-    // Keys moved to another account open nothing.
+    // Keys that are copied to another account do not work.
     let credential = posthouse_directory::Space::Credential;
     let stolen =
         fake.documents.lock()[&(credential, document_key(anna.id, fixed::SCRAM_SHA_256))].clone();
@@ -363,12 +364,12 @@ fn the_same_key_strokes_are_the_same_password_by_saslprep() {
         Keys::derive(&Password::new(password).unwrap(), b"salt", 4_096).unwrap().stored
     };
     for (one, other, same) in [
-        ("I\u{ad}X", "IX", true), // RFC 4013 §3
+        ("I\u{ad}X", "IX", true), // These examples are from RFC 4013 §3.
         ("user", "USER", false),
         ("\u{aa}", "a", true),
         ("\u{2168}", "IX", true),
         ("caf\u{e9}", "cafe\u{301}", true),
-        ("\u{1f40e}\u{1fae0}", "\u{1f40e}", false), // newer than SASLprep: as they are
+        ("\u{1f40e}\u{1fae0}", "\u{1f40e}", false), // Characters newer than SASLprep are used unchanged.
     ] {
         assert_eq!(keys(one) == keys(other), same, "{one:?} {other:?}");
     }

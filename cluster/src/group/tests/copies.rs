@@ -1,4 +1,4 @@
-//! What goes on while a copy is made, and members that have to begin anew.
+//! Tests of concurrent snapshot building, and of members that must be rebuilt.
 
 use std::sync::{
     Arc,
@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 use super::*;
 use crate::{Applied, Command, CopyWork, MachineError, OpenError, StateMachine};
 
-/// A ledger of which a copy takes until the gate is closed.
+/// A ledger whose snapshot blocks until the semaphore is closed.
 struct Slow {
     ledger: Ledger,
     gate: Arc<Semaphore>,
@@ -125,7 +125,7 @@ async fn what_was_answered_is_part_of_what_a_read_must_see() {
     }
 }
 
-/// Lets everything go from a member's log that is in its state.
+/// Purges all applied entries from a member's log.
 async fn purge(member: &Member) {
     member.group.checkpoint().await.unwrap();
     let (inner, applied) = (&member.group.inner, member.group.status().applied);
@@ -136,7 +136,8 @@ async fn purge(member: &Member) {
     .await;
 }
 
-/// Removes the state of a member whose process is gone, and starts it again with that of `others`. Without them it does not start.
+/// Deletes the state of a stopped member, checks that it cannot start on its own, and restarts it
+/// with a snapshot from `others`.
 async fn lose_state(switch: &Switch, id: u64, folder: tempfile::TempDir, others: &[u64]) -> Member {
     let path = ledger_path(folder.path(), GROUP.0);
     for end in ["", "-wal", "-shm"] {
@@ -152,7 +153,7 @@ async fn lose_state(switch: &Switch, id: u64, folder: tempfile::TempDir, others:
         let options = NodeOptions { id: NodeId(id), log, network, level: crate::LEVEL };
         match Node::open(Environment::real(), options).await {
             Ok(node) => break node,
-            // the threads of the one before are still ending
+            // The threads of the previous instance are still exiting.
             Err(error) => assert!(Instant::now() < end, "{error}"),
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -177,7 +178,7 @@ async fn a_member_that_lost_its_state_goes_on_with_that_of_another() {
     let Member { node, group, folder } = third;
     drop((node, group));
     members[0].group.submit(word("two")).await.unwrap();
-    // the first that is asked is not there
+    // The first snapshot source does not exist.
     let third = lose_state(&switch, 3, folder, &[9, 2]).await;
     third.group.read_barrier().await.unwrap();
     assert_eq!(third.content(), members[0].content());
@@ -201,7 +202,7 @@ async fn who_alone_has_the_end_of_the_log_loses_none_of_it_with_its_state() {
     for _ in 0..3 {
         sole.group.propose(word("two")).await.unwrap();
     }
-    // it ends as in a crash
+    // The node is dropped without a shutdown, as in a crash.
     let Member { node, group, folder } = sole;
     drop((node, group));
     switch.forget(1);

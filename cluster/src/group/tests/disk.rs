@@ -1,4 +1,4 @@
-//! The leader's disk fails.
+//! Tests a disk failure on the leader.
 
 use std::{
     io,
@@ -12,7 +12,7 @@ use std::{
 use super::*;
 use crate::env::{Disk, File, Open};
 
-/// The real disk, until it is broken: then nothing can be synced.
+/// Wraps the real disk, and fails every sync while `broken` is set.
 struct Fragile {
     disk: Arc<dyn Disk>,
     broken: Arc<AtomicBool>,
@@ -101,7 +101,7 @@ async fn a_leader_whose_disk_fails_gives_up_and_says_so() {
     others[0].group.submit(word("one")).await.unwrap();
     broken.store(true, Ordering::SeqCst);
     let start = Instant::now();
-    // it may be accepted by a majority without it; it is never acknowledged by the one that failed
+    // The other members may commit the command, but the failed node never acknowledges it.
     let _ = group.propose(word("two")).await;
     assert!(!group.leads());
     others[0].group.submit(word("three")).await.unwrap();

@@ -1,4 +1,4 @@
-//! Leading while commands are being applied.
+//! Tests the leader lease while commands are being applied.
 
 use std::sync::{
     Arc,
@@ -8,7 +8,7 @@ use std::sync::{
 use super::*;
 use crate::{Applied, Command, MachineError, StateMachine};
 
-/// A ledger that applies nothing while it is held.
+/// A ledger that blocks in `apply` while its flag is set.
 struct Held(Ledger, Arc<AtomicBool>);
 
 impl StateMachine for Held {

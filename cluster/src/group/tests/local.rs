@@ -1,4 +1,4 @@
-//! Nodes of one process, connected by function calls: for measurements and tests.
+//! An in-process network that connects nodes by function calls, for benchmarks and tests.
 #![allow(dead_code, missing_docs, unreachable_pub)]
 
 use std::{
@@ -18,9 +18,9 @@ use posthouse_cluster::{
 /// How a node fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Failure {
-    /// Connections to it are refused at once, as when its process was killed.
+    /// Connections to the node are refused immediately, as if its process had been killed.
     Refuses,
-    /// Nothing answers, as when its host is gone.
+    /// Requests get no response, as if the host were down.
     Silent,
 }
 
@@ -38,12 +38,12 @@ struct State {
 pub struct Switch(Arc<Mutex<State>>);
 
 impl Switch {
-    /// The network as node `id` sees it.
+    /// Returns the network interface of node `id`.
     pub fn port(&self, id: u64) -> Arc<dyn Network> {
         Arc::new(Port { switch: self.clone(), me: NodeId(id) })
     }
 
-    /// Lets a node fail, or mends it.
+    /// Injects a node failure, or clears it if `failure` is `None`.
     pub fn fail(&self, id: u64, failure: Option<Failure>) {
         let mut state = self.0.lock();
         match failure {
@@ -52,7 +52,7 @@ impl Switch {
         }
     }
 
-    /// Lets questions from one node to another vanish, or not.
+    /// Sets whether requests from one node to another are dropped.
     pub fn cut(&self, from: u64, to: u64, cut: bool) {
         let pair = (NodeId(from), NodeId(to));
         let mut state = self.0.lock();
@@ -62,17 +62,17 @@ impl Switch {
         }
     }
 
-    /// What a question takes each way.
+    /// Sets the one-way latency.
     pub fn delay(&self, delay: Duration) {
         self.0.lock().delay = delay;
     }
 
-    /// Questions so far.
+    /// Returns the number of requests sent to `service` so far.
     pub fn asked(&self, service: Service) -> u64 {
         self.0.lock().asked.get(&service).copied().unwrap_or(0)
     }
 
-    /// Forgets a node's handlers, as when its process ends.
+    /// Removes a node's handlers, as if its process had exited.
     pub fn forget(&self, id: u64) {
         self.0.lock().handlers.retain(|(node, _), _| *node != NodeId(id));
     }

@@ -1,4 +1,4 @@
-//! The text of codes.
+//! Tests the text form of invite codes.
 
 use crate::join::{CodeError, InviteCode};
 
@@ -71,7 +71,7 @@ fn swapped_missing_and_foreign_parts_are_noticed() {
         assert!(doubled.join("-").parse::<InviteCode>().is_err(), "{doubled:?}");
     }
     let other = InviteCode::new(code().addresses, &[0xA5; 32], [8; 16], [0x3C; 16]).to_string();
-    // cut where the two differ
+    // The codes are spliced at a point where they differ.
     let mixed: Vec<&str> =
         groups.iter().copied().take(25).chain(other.split('-').skip(25)).collect();
     assert_eq!(mixed.join("-").parse::<InviteCode>(), Err(CodeError::Altered));

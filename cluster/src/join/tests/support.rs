@@ -1,4 +1,4 @@
-//! A door for tests, with the rules that the directory has.
+//! A join handler for tests, which applies the same rules as the directory.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -15,7 +15,6 @@ use crate::{
 
 pub(super) const VAULT_KEY: &[u8] = b"the key of the vault, not for strangers";
 
-/// What became of an invite.
 #[derive(Clone)]
 pub(super) enum Fate {
     Open,

@@ -1,4 +1,4 @@
-//! Who gets in, and who learns what (attack A38).
+//! Tests which nodes can join, and what each party learns (attack A38).
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{
 const SECRET: [u8; 16] = *b"sixteen secrets!";
 const DAY: i64 = 24 * 3_600_000;
 
-/// A member, its door, and a code for it.
+/// A member, its join handler and the key of a joining node.
 struct Scene {
     authority: Arc<Authority>,
     member: TestNode,
@@ -46,7 +46,6 @@ impl Scene {
     }
 }
 
-/// The code with other addresses.
 fn at(code: &InviteCode, addresses: Vec<String>) -> InviteCode {
     let mut code = code.clone();
     code.addresses = addresses;
@@ -69,7 +68,7 @@ async fn a_node_with_a_code_gets_in_and_its_certificate_is_believed() {
     let scene = Scene::new().await;
     let code = scene.code();
     scene.door.invite(&code, Fate::Open);
-    // typed on the other machine
+    // The code goes through its text form, as if typed on the other machine.
     let admission = scene.knock(&code.to_string().parse().unwrap()).await.unwrap();
     assert_eq!((admission.node, admission.store, admission.level), (NodeId(7), 7, 2));
     assert_eq!(&admission.vault_key[..], VAULT_KEY);
@@ -78,7 +77,7 @@ async fn a_node_with_a_code_gets_in_and_its_certificate_is_believed() {
     let (invite, asked, from) = scene.door.seen.lock()[0].clone();
     assert_eq!((invite, asked.public_key), (code.invite, scene.key.public_key().to_vec()));
     assert!(from.ip().is_loopback());
-    // it is a node from now on
+    // The admitted node can now link to the member.
     let node = Maker { key: scene.key.clone(), ..Maker::new(&scene.authority) }.make(7).await;
     node.links.set_peers(admission.peers);
     scene.member.links.set_peers(vec![node.peer()]);
@@ -103,7 +102,7 @@ async fn used_expired_revoked_and_unknown_codes_are_refused_with_their_reason() 
     }
     scene.door.invite(&code, Fate::Open);
     let first = scene.knock(&code).await.unwrap();
-    // the same node asks again because it did not get the answer; another one comes too late
+    // The same node retries after a lost response, and a different node arrives too late.
     assert_eq!(scene.knock(&code).await.unwrap().node, first.node);
     let other = NodeKey::generate().unwrap();
     let late = knock(&Environment::real(), &code, request(), &other).await;
@@ -131,7 +130,7 @@ async fn who_does_not_know_the_secret_is_refused_and_does_not_learn_what_became_
 async fn a_fake_cluster_is_noticed_before_anything_is_told_to_it() {
     let scene = Scene::new().await;
     let fake = Scene::new().await;
-    // the fake has everything but the authority: also the real authority's certificate to show
+    // The fake cluster lacks only the CA key: it even presents the real CA certificate.
     let code = scene.code();
     fake.door.invite(&code, Fate::Open);
     let both =
@@ -144,7 +143,7 @@ async fn a_fake_cluster_is_noticed_before_anything_is_told_to_it() {
     assert_eq!(error, JoinError::OtherCluster(relay.address.to_string()));
     assert!(error.to_string().contains("nothing was told"));
     assert!(fake.door.seen.lock().is_empty());
-    // with the real one among the addresses it gets in all the same
+    // The node still joins if the real member is among the addresses.
     scene.door.invite(&code, Fate::Open);
     let addresses = [lured.addresses, code.addresses.clone()].concat();
     assert!(scene.knock(&at(&code, addresses)).await.is_ok());
@@ -172,7 +171,7 @@ async fn a_relay_between_the_two_learns_nothing_that_it_could_use() {
     for secret in secrets {
         assert!(!seen.windows(secret.len()).any(|window| window == secret));
     }
-    // what it saw, said again, opens nothing
+    // Replaying the captured bytes has no effect.
     let before = scene.door.seen.lock().len();
     let mut again = TcpStream::connect(scene.member.address()).await.unwrap();
     let _ = again.write_all(&seen).await;
@@ -193,7 +192,7 @@ async fn a_proof_made_for_one_connection_is_worth_nothing_on_another() {
     let scene = Scene::new().await;
     let code = scene.code();
     let message = knock(&code, &request(), &scene.key, &[1; 32]);
-    // without a public key there is no possession
+    // Without a public key, possession cannot be proved.
     let verifier = |_: &[u8; 16]| Some(code.verifier());
     let refused = judge(&message.unwrap(), &[1; 32], verifier);
     assert!(matches!(refused, Err(JoinRefusal::Invalid(_))), "{refused:?}");
@@ -201,7 +200,7 @@ async fn a_proof_made_for_one_connection_is_worth_nothing_on_another() {
     let message = knock(&code, &asked, &scene.key, &[1; 32]).unwrap();
     assert_eq!(judge(&message, &[1; 32], verifier), Ok((code.invite, asked.clone())));
     assert_eq!(judge(&message, &[2; 32], verifier), Err(JoinRefusal::BadProof));
-    // nobody registers a key that is not theirs
+    // A node cannot register a key that it does not hold.
     let other = NodeKey::generate().unwrap();
     let stolen = knock(&code, &asked, &other, &[1; 32]).unwrap();
     assert!(matches!(judge(&stolen, &[1; 32], verifier), Err(JoinRefusal::Invalid(_))));
@@ -260,7 +259,7 @@ async fn errors_say_what_is_wrong_with_the_addresses() {
         "{error}"
     );
     assert!(error.to_string().contains("4041"));
-    // something else listens there
+    // Another kind of server listens at the address.
     let web = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = web.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -270,7 +269,7 @@ async fn errors_say_what_is_wrong_with_the_addresses() {
     });
     let error = scene.knock(&at(&code, vec![address])).await;
     assert!(matches!(error, Err(JoinError::Protocol(..))), "{error:?}");
-    // a node that lets nobody in
+    // This node has no join handler.
     let shut = Maker::new(&scene.authority).make(2).await;
     let addresses = vec![shut.address().to_string()];
     let error = scene.knock(&at(&code, addresses)).await;

@@ -1,4 +1,4 @@
-//! Who is believed (attack A39).
+//! Tests peer authentication (attack A39).
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -37,14 +37,14 @@ async fn a_removed_node_is_cut_off_at_once_told_why_and_refused_for_good() {
     assert!(told, "{refused:?}");
     assert!(nodes[2].problem_of(NodeId(2)).await.contains("removed from the cluster"));
     assert_eq!(nodes[0].echo.seen.load(Ordering::SeqCst), seen);
-    // the others neither list it nor ask it, and go on
+    // The other nodes neither list nor contact the removed node, and keep working.
     assert!(nodes[0].links.peers().iter().all(|state| state.node != NodeId(3)));
     assert!(matches!(nodes[0].ask(NodeId(3), b"x").await, Err(LinkError::Unreachable(..))));
     assert!(!nodes[0].links.removed());
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
 }
 
-/// How somebody pretends to be node 2 at node 1, and what they are told.
+/// Checks that node 1 rejects an impostor of node 2, and that the impostor sees the expected error.
 async fn pretend(how: &str, make: impl AsyncFnOnce(&Pretender<'_>) -> TestNode, told: &str) {
     let authority = authority();
     let nodes = nodes(&authority, 2).await;
@@ -55,7 +55,7 @@ async fn pretend(how: &str, make: impl AsyncFnOnce(&Pretender<'_>) -> TestNode, 
     assert!(problem.contains(told), "{how}: {problem}");
     assert!(pretender.ask(NodeId(1), b"x").await.is_err(), "{how}");
     assert_eq!(nodes[0].echo.seen.load(Ordering::SeqCst), 0, "{how}");
-    // asked at its address it is not taken for node 2 either
+    // Node 1 also rejects the impostor when it connects to the impostor's address.
     nodes[0].links.set_peers(vec![]);
     nodes[0].links.set_peers(vec![nodes[1].peer_at(pretender.address())]);
     let asked = nodes[0].ask(NodeId(2), b"a secret").await;
@@ -73,10 +73,10 @@ async fn a_certificate_that_somebody_made_with_the_right_number_is_refused() {
     let own_authority = async |_: &Pretender<'_>| {
         let own = authority();
         let node = Maker::new(&own).make(2).await;
-        // it would even believe the cluster
+        // This impostor trusts only its own CA.
         node
     };
-    // it notices itself that the other side is of another cluster
+    // The impostor itself detects that node 1 belongs to another cluster.
     pretend("own authority", own_authority, "not of an authority").await;
     let believes = async |scene: &Pretender<'_>| {
         let own = authority();
@@ -152,7 +152,7 @@ async fn expired_certificates_and_wrong_clocks_are_refused_with_a_word_about_the
         assert!(problem.contains("clock"), "{what}: {problem}");
         assert!(problem.contains("expired") || problem.contains("becomes valid"), "{problem}");
     }
-    // expired for everybody, itself too
+    // This certificate has expired by every clock, including its owner's.
     let past = Duration::ZERO;
     let expired = Maker { validity: past, ..Maker::new(&authority) }.make(2).await;
     let good = Maker { validity: VALIDITY, ..Maker::new(&authority) }.make(1).await;

@@ -1,4 +1,4 @@
-//! The authority is replaced while everybody works (attack A40).
+//! Tests CA rotation under load (attack A40).
 
 use std::{
     sync::{
@@ -25,7 +25,7 @@ fn trust(node: &TestNode, authorities: &[&Authority]) {
     node.links.set_authorities(authorities.collect()).unwrap();
 }
 
-/// Questions of all classes in all directions, none of which may fail.
+/// Continuous requests of all classes between all nodes. None of them may fail.
 struct Traffic {
     stop: Arc<AtomicBool>,
     tasks: Vec<(Arc<AtomicUsize>, tokio::task::JoinHandle<()>)>,
@@ -58,7 +58,7 @@ impl Traffic {
         Self { stop, tasks }
     }
 
-    /// Waits until everybody has been answered some more.
+    /// Waits until every task has received several more responses.
     async fn go_on(&self) {
         let count = |one: &Arc<AtomicUsize>| one.load(Ordering::Relaxed);
         let before: Vec<usize> = self.tasks.iter().map(|(one, _)| count(one)).collect();
@@ -105,7 +105,7 @@ async fn the_authority_is_replaced_twice_under_traffic_without_a_failed_question
         current = next;
     }
     traffic.finish().await;
-    // the old ones open nothing any more
+    // A certificate from any other CA is refused.
     let late = Maker::new(&authority()).make(9).await;
     late.links.set_peers(vec![nodes[0].peer()]);
     assert!(late.ask(NodeId(1), b"x").await.is_err());
@@ -142,7 +142,7 @@ async fn a_certificate_is_renewed_under_traffic_without_a_failed_question() {
         }
     }
     traffic.finish().await;
-    // what was replaced is gone
+    // The replaced connections are closed.
     until("old connections to end", || nodes.iter().all(|node| node.links.connections() == 6))
         .await;
 }

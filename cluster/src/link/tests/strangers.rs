@@ -1,4 +1,4 @@
-//! Whoever reaches the port and is no node.
+//! Tests clients of the node port that are not nodes.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -24,7 +24,7 @@ async fn two_hundred_strangers_do_not_keep_a_peer_out() {
     let address = first.address();
     let flood = (0..200).map(|n: usize| async move {
         let mut tcp = TcpStream::connect(address).await.unwrap();
-        // nothing, the beginning of a TLS record, or garbage
+        // Each client sends nothing, the start of a TLS record, or garbage.
         let bytes = [&b""[..], b"\x16\x03\x01\x02\x00\x01", b"GET / HTTP/1.0\r\n\r\n"][n % 3];
         let _ = tcp.write_all(bytes).await;
         tcp
@@ -70,7 +70,7 @@ fn a_full_gate_lets_the_oldest_go_first_of_the_address_that_has_the_most() {
     );
     flood.extend((0..1000).map(|n| gate.enter(address(100 + n))));
     assert_eq!(gate.len(), MAX_UNKNOWN);
-    // one network of IPv6 counts as one address
+    // An IPv6 /64 counts as one address.
     let v6: Vec<_> = (0..1000u128)
         .map(|n| gate.enter(IpAddr::from((0x20010db8 << 96 | n).to_be_bytes())))
         .collect();
@@ -96,7 +96,7 @@ async fn a_stranger_without_a_certificate_is_refused_and_learns_no_name() {
     let tcp = TcpStream::connect(node.address()).await.unwrap();
     let name = ServerName::try_from("localhost").unwrap();
     let stream = tokio_rustls::TlsConnector::from(Arc::new(config)).connect(name, tcp).await;
-    // its name is in no certificate, so the client gives up; otherwise the node does
+    // The client aborts because the name is not in the certificate. Otherwise the node would abort.
     assert!(stream.is_err());
     assert!(node.links.peers().is_empty());
 }

@@ -1,4 +1,4 @@
-//! Nodes for tests: real links over loopback, and a relay that can do harm to what passes.
+//! Test support: nodes with real links over loopback, and a proxy that injects faults.
 
 use std::{
     net::SocketAddr,
@@ -26,7 +26,7 @@ use crate::{
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A wall clock that is wrong by some milliseconds.
+/// A wall clock with an offset in milliseconds.
 struct WrongClock(Arc<dyn Clock>, i64);
 
 impl Clock for WrongClock {
@@ -53,7 +53,7 @@ pub(crate) fn authority() -> Authority {
     Authority::generate("Example", Environment::real().clock.now()).unwrap()
 }
 
-/// Answers with the question, and counts.
+/// Echoes requests and counts them.
 #[derive(Default)]
 pub(crate) struct Echo {
     pub(crate) seen: AtomicUsize,
@@ -86,7 +86,6 @@ pub(crate) fn short_idle_timeout() -> Timing {
     Timing { silence: Duration::from_millis(300), ..timing() }
 }
 
-/// How to make a node.
 pub(crate) struct Maker<'a> {
     pub(crate) authority: &'a Authority,
     pub(crate) env: Environment,
@@ -149,7 +148,7 @@ impl TestNode {
         self.links.ask(to, Service::STORE, question, PATIENCE).await
     }
 
-    /// Why `node` cannot be reached, once it is tried.
+    /// Waits until a connection attempt to `node` has failed, and returns the reason.
     pub(crate) async fn problem_of(&self, node: NodeId) -> String {
         eventually("a problem", || {
             let state = self.links.peers().into_iter().find(|state| state.node == node)?;
@@ -159,7 +158,7 @@ impl TestNode {
     }
 }
 
-/// Nodes that know each other.
+/// Starts `count` nodes and waits until they are fully connected.
 pub(crate) async fn nodes(authority: &Authority, count: u64) -> Vec<TestNode> {
     let mut nodes = Vec::new();
     for number in 1..=count {
@@ -176,7 +175,7 @@ pub(crate) fn introduce(nodes: &[TestNode]) {
     }
 }
 
-/// Waits until `look` finds something.
+/// Waits until `probe` returns a value.
 pub(crate) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     for _ in 0..2000 {
         if let Some(found) = look() {
@@ -191,16 +190,16 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     eventually(what, || holds().then_some(())).await;
 }
 
-/// What a relay does to what passes.
+/// The proxy forwards data unchanged.
 pub(crate) const PASS: u8 = 0;
-/// Takes everything and passes on nothing.
+/// The proxy reads all data and forwards none.
 pub(crate) const HOLE: u8 = 1;
-/// Flips a bit in each piece.
+/// The proxy flips a bit in each chunk.
 pub(crate) const FLIP: u8 = 2;
-/// Sends each piece twice.
+/// The proxy sends each chunk twice.
 pub(crate) const TWICE: u8 = 3;
 
-/// Stands between a node and another one.
+/// A TCP proxy between two nodes that records traffic and injects faults.
 pub(crate) struct Relay {
     pub(crate) address: SocketAddr,
     pub(crate) harm: Arc<AtomicU8>,
@@ -232,7 +231,7 @@ impl Relay {
     }
 }
 
-/// Starts two nodes. The first uses `timing` and reaches the second only through the relay.
+/// Starts two nodes. The first uses `timing` and reaches the second only through the proxy.
 pub(crate) async fn with_relay(timing: Timing) -> (Vec<TestNode>, Relay) {
     let authority = authority();
     let first = Maker { timing, ..Maker::new(&authority) }.make(1).await;
@@ -245,7 +244,7 @@ pub(crate) async fn with_relay(timing: Timing) -> (Vec<TestNode>, Relay) {
     (vec![first, second], relay)
 }
 
-/// Waits until questions are answered again.
+/// Waits until requests succeed again.
 pub(crate) async fn answers_again(node: &TestNode, to: NodeId) {
     for _ in 0..2000 {
         if node.ask(to, b"again").await.is_ok() {

@@ -1,4 +1,4 @@
-//! Questions and answers.
+//! Tests requests and responses.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -55,7 +55,7 @@ async fn questions_beyond_the_bound_are_certainly_not_handed_over() {
     let surplus = ask(Duration::from_millis(50)).await;
     assert!(matches!(surplus, Err(LinkError::Unreachable(..))), "{surplus:?}");
     assert_eq!(nodes[1].echo.seen.load(Ordering::SeqCst), bound);
-    // other classes do not notice
+    // Other classes are unaffected.
     assert!(nodes[0].ask(NodeId(2), b"x").await.is_ok());
     open.iter().for_each(tokio::task::JoinHandle::abort);
 }
@@ -156,7 +156,7 @@ async fn large_bodies_do_not_delay_small_questions() {
     }
     assert!(!bodies.is_finished());
     bodies.abort();
-    // far less than a body takes; with room for a machine that does other things too
+    // The limit is far below the transfer time of a body, but leaves a margin for a busy machine.
     assert!(worst < Duration::from_millis(500), "{worst:?}");
 }
 
@@ -184,7 +184,7 @@ async fn the_address_that_answers_is_used_even_when_the_first_one_is_dead() {
     let nodes = nodes(&authority, 2).await;
     let dead = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut peer = nodes[1].peer();
-    // one that never answers, one that refuses, one that is no address
+    // The first address never responds, the second refuses, and the third is invalid.
     let refusing = "127.0.0.1:1".to_owned();
     let others = [dead.local_addr().unwrap().to_string(), refusing, "nowhere".to_owned()];
     peer.addresses.splice(0..0, others);

@@ -1,4 +1,4 @@
-//! What is on the line, and what harm on the line does (attack A41).
+//! Tests the wire format and the effect of tampering (attack A41).
 
 use std::{
     sync::{
@@ -56,7 +56,7 @@ async fn flipped_bits_and_repeated_records_break_the_connection_and_nothing_else
         let patience = Duration::from_secs(2);
         let service = crate::network::Service::STORE;
         let asked = nodes[0].links.ask(NodeId(2), service, question, patience).await;
-        // a record that is said twice may be answered before its repetition is noticed
+        // A duplicated record may be handled before its duplicate is detected.
         assert!(asked.is_err() || harm == TWICE, "{harm}: {asked:?}");
         let seen = nodes[1].echo.seen.load(Ordering::SeqCst) - before;
         assert!(seen <= 1, "{harm}: done {seen} times");
@@ -78,7 +78,7 @@ async fn a_recording_said_again_is_not_understood() {
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
 }
 
-/// A connection of node 1 to node 2 whose frames the test writes itself.
+/// Opens a connection from node 1 to node 2 on which the test writes the frames itself.
 async fn by_hand(nodes: &[TestNode], greeting: &Hello) -> TlsStream<TcpStream> {
     let trust = nodes[0].links.trust();
     let judge = Judge::new(&trust, Some(NodeId(2)));
@@ -95,7 +95,7 @@ fn greeting() -> Hello {
     Hello { version: VERSION, level: 2, from: 1, to: 2, class: 1 }
 }
 
-/// The next message that is not about being alive.
+/// Reads the next frame that is not a keepalive.
 async fn next(stream: &mut TlsStream<TcpStream>) -> Option<(Kind, u64)> {
     loop {
         let mut header = [0; HEADER];
@@ -179,7 +179,7 @@ async fn a_half_open_connection_is_given_up() {
     let mut stream = by_hand(&nodes, &greeting()).await;
     hello::receive(&mut stream).await.unwrap();
     until("one more", || nodes[1].links.connections() == 7).await;
-    // it never says another word, and never closes
+    // The client sends nothing more and never closes the connection.
     until("it to be given up", || nodes[1].links.connections() == 6).await;
     assert_eq!(next(&mut stream).await, None);
 }
@@ -199,7 +199,7 @@ async fn more_questions_than_allowed_are_answered_busy_and_not_handed_over() {
     assert_eq!(nodes[1].echo.seen.load(Ordering::SeqCst), most);
 }
 
-/// Answers every message at once.
+/// Echoes every message immediately.
 struct Parrot(Arc<AtomicUsize>);
 
 impl Role for Parrot {
@@ -236,7 +236,7 @@ async fn a_peer_that_asks_and_never_reads_is_not_read_from_either() {
     let all = tokio::time::timeout(Duration::from_secs(1), near.write_all(&bytes)).await;
     let read = seen.load(Ordering::SeqCst);
     assert!(all.is_err() && read > 0 && read < pings as usize / 2, "{read}");
-    // it is not silent, it is not heard; when it reads, everything goes on
+    // The peer is throttled rather than idle, and the connection resumes when it reads.
     assert!(!connection.is_finished());
     let mut answers = vec![0; 1 << 20];
     while near.read(&mut answers).await.unwrap() > 0 && seen.load(Ordering::SeqCst) == read {}
@@ -245,7 +245,7 @@ async fn a_peer_that_asks_and_never_reads_is_not_read_from_either() {
     assert!(matches!(connection.await.unwrap(), End::Closed(_) | End::Protocol(_)));
 }
 
-/// All messages of `bytes`, fed in pieces of `piece`.
+/// Reassembles all messages in `bytes`, fed in chunks of `chunk_size`.
 fn messages(bytes: &[u8], piece: usize) -> Result<Vec<Message>, FrameError> {
     let mut assembly = Assembly::new(16);
     let mut messages = Vec::new();
@@ -276,7 +276,7 @@ fn messages_come_out_as_they_went_in_and_small_ones_do_not_wait_for_large_ones()
         output.fill();
         let mut slices = [std::io::IoSlice::new(&[]); SLICES];
         let count = output.slices(&mut slices);
-        // as a socket that takes little at a time
+        // This simulates a socket that accepts only partial writes.
         let taken: Vec<u8> = slices[..count].iter().flat_map(|s| s.to_vec()).take(50_001).collect();
         output.written(taken.len());
         bytes.extend(taken);

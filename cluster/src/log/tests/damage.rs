@@ -1,4 +1,4 @@
-//! What a crash or a bad disk leaves.
+//! Tests recovery from crashes and disk corruption.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -8,7 +8,8 @@ use super::{
     *,
 };
 
-/// A log with entries 0 to 2 that was not closed; where the last record begins and ends.
+/// Returns a disk with an unclosed log of entries 0 to 2, and the start and end offsets of the last
+/// record.
 async fn three() -> (SimDisk, usize, usize) {
     let disk = SimDisk::new(1);
     let log = open(&disk);
@@ -31,7 +32,7 @@ async fn a_torn_tail_is_cut_wherever_it_is_torn() {
             overwrite(&disk, &path(1), &torn);
             let log = open(&disk);
             let kept = if cut == end { 3 } else { 2 };
-            // the last byte may happen to be what the tear left there
+            // The last byte may happen to equal the filler.
             let same = torn[..end] == whole[..end];
             let kept = if same { 3 } else { kept };
             assert_eq!(read(&log, ONE).len() as u64, kept, "cut at {cut}, rest {rest:#x}");
@@ -57,7 +58,7 @@ async fn a_file_that_ends_early_is_a_torn_tail() {
 #[tokio::test]
 async fn a_bit_that_flips_before_the_tail_is_refused_with_file_and_offset() {
     let (disk, start, _) = three().await;
-    // the first record: a later one says that this one was on disk before
+    // This corrupts the first record, which a later record declares as synced.
     for offset in 0..HEADER + entry(0).len() {
         let disk = disk.crash(Crash::Process);
         disk.flip(&path(1), offset as u64, 0x10);
@@ -66,7 +67,7 @@ async fn a_bit_that_flips_before_the_tail_is_refused_with_file_and_offset() {
         };
         assert!(text.contains(&name(1)) && text.contains("offset 0"), "{text}");
     }
-    // the last record cannot be told from a torn one
+    // Corruption of the last record is indistinguishable from a torn write.
     let disk = disk.crash(Crash::Process);
     disk.flip(&path(1), start as u64 + 2, 0x10);
     assert_eq!(read(&open(&disk), ONE).len(), 2);

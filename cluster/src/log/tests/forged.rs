@@ -1,9 +1,9 @@
-//! Records that are payload, and records of older programs.
+//! Tests records forged in payloads, and segments from earlier releases.
 
 use super::*;
 
-/// Records of the first 36 segments that say that all before them was synced: as much as anybody can know who only chooses
-/// what is stored.
+/// Builds a payload of forged records for the first 36 segments, each with the synced flag. This is
+/// the best forgery for an attacker who controls only the stored data.
 fn forged(before: usize) -> Bytes {
     let record = Record { kind: Kind::Vote, group: ONE, index: 0, payload: Bytes::new() };
     let mut payload = vec![0; before];
@@ -24,7 +24,7 @@ async fn what_users_store_is_never_taken_for_a_record() {
             written.await.unwrap().unwrap();
             purge(&log, ONE, index).await;
             if index % 3 == 2 {
-                // the file was used before: what was stored then stands behind the tail
+                // The file is recycled, so earlier payloads lie after the tail.
                 disk = disk.crash(Crash::Process);
                 log = open(&disk);
                 assert_eq!(read(&log, ONE), [forged(before)], "entry {index}, {before} before");

@@ -1,4 +1,4 @@
-//! The log against a model: random operations, crashes and reopenings from a seed.
+//! Compares the log with a model under seeded random operations, crashes and restarts.
 
 use std::collections::BTreeMap;
 

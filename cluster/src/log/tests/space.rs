@@ -1,4 +1,4 @@
-//! Disks that fail or are full.
+//! Tests failing and full disks.
 
 use std::io::ErrorKind;
 
@@ -9,7 +9,7 @@ async fn a_failed_sync_is_final_until_the_log_is_opened_again() {
     let disk = SimDisk::new(5);
     let log = open(&disk);
     append(&log, ONE, 0).await.unwrap();
-    // next: the write, then the sync
+    // The next operation is the write, and the one after it is the sync.
     disk.fail_at(disk.operations() + 2, ErrorKind::Other);
     assert!(matches!(append(&log, ONE, 1).await, Err(LogError::Storage(_))));
     let syncs = disk.syncs();
@@ -59,7 +59,7 @@ async fn a_full_disk_shows_while_what_was_accepted_still_fits() {
         next += 1;
         assert!(next < 10_000, "it never got full");
     }
-    // what may be under way at that moment
+    // This much data may be in flight when the log becomes full.
     let mut bytes = 0;
     while bytes < log.in_flight_limit() {
         append(&log, ONE, next).await.unwrap();
@@ -122,7 +122,7 @@ async fn a_log_on_a_full_disk_comes_up_and_recovers_when_there_is_space() {
     }
     let mut disk = disk.crash(Crash::Power);
     for _ in 0..2 {
-        // something else takes what is left, but for a little
+        // Another program uses almost all the remaining space.
         let used = 3 * SMALL.segment - disk.free_space(Path::new(FOLDER)).unwrap();
         disk.set_capacity(used + SMALL.segment / 8);
         let log = open(&disk);

@@ -1,14 +1,14 @@
-//! Random clusters that suffer random deaths: nothing is lost on the way, and it all comes to rest.
+//! Property test of random clusters with random failures: no data is lost, and placement converges.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// One round of the planner and of all groups.
+/// The simulated duration of one round of the planner and all groups.
 const ROUND: Duration = Duration::from_secs(60);
-/// Rounds within which everything has come to rest.
+/// The number of rounds within which placement must converge.
 const PATIENCE: usize = 400;
-/// So many rounds without an order are rest: replicas fill meanwhile.
+/// This many rounds without a change count as convergence. Replicas catch up during them.
 const QUIET: usize = 10;
 
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ enum Event {
     Wait(u8),
 }
 
-/// A cluster in which replicas that answer fill one after the other.
+/// A model of a cluster in which reachable replicas catch up one at a time.
 struct World {
     view: View,
     next: u64,
@@ -86,7 +86,7 @@ impl World {
                 if can_remove(&self.view, id).is_ok() {
                     self.view.nodes.retain(|node| node.id != id);
                     for store in &mut self.view.stores {
-                        // as the directory does it
+                        // This mirrors how the directory removes a node.
                         store.replicas.remove(&id);
                         if store.home == id {
                             store.home = store.replicas.first().copied().unwrap_or(id);
@@ -112,7 +112,7 @@ impl World {
         }
     }
 
-    /// Leaders and readiness as the answers of nodes make them.
+    /// Updates leaders and readiness from the reachability of the nodes.
     fn see(&mut self) {
         let answering: BTreeSet<NodeId> =
             self.view.nodes.iter().filter(|n| n.answers).map(|n| n.id).collect();
@@ -124,7 +124,7 @@ impl World {
                 group.ready = &group.ready & &answering;
                 return;
             }
-            // who leads has what was acknowledged, and fills those that answer
+            // The leader has all acknowledged entries, and replicates them to reachable members.
             if group.leader.is_none_or(|leader| !live.contains(&leader)) {
                 group.leader = live.first().copied();
             }
@@ -140,7 +140,7 @@ impl World {
         }
     }
 
-    /// What the planner sees: of a group without a leader nothing.
+    /// Returns the planner's view, which omits groups without a leader.
     fn seen(&self) -> View {
         let mut view = self.view.clone();
         for store in &mut view.stores {
@@ -151,7 +151,7 @@ impl World {
         view
     }
 
-    /// One round; whether anything was done.
+    /// Runs one round, and returns whether anything changed.
     fn round(&mut self) -> bool {
         for node in &mut self.view.nodes {
             node.since += ROUND;
@@ -178,7 +178,7 @@ impl World {
         busy
     }
 
-    /// Runs until nothing is left to do; false if that does not come.
+    /// Runs until nothing is left to do. Returns `false` if placement does not converge.
     fn rests(&mut self) -> bool {
         let mut quiet = 0;
         for _ in 0..PATIENCE {
@@ -222,7 +222,7 @@ impl World {
     }
 }
 
-/// Carries a step out, and judges it.
+/// Applies a step and asserts that it is safe.
 fn change(view: &View, mut group: GroupView, step: MemberStep) -> GroupView {
     let complete = |group: &GroupView, id: &NodeId| view.answers(*id) && group.ready.contains(id);
     assert!(view.majority_answers(&group.voters), "only a group with a majority can change");
@@ -269,7 +269,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(event, 0..40)
 }
 
-/// What must hold when everybody answers and nothing is left to do.
+/// Checks the invariants of a converged cluster in which all nodes are reachable.
 fn check_rest(view: &View) {
     let active = view.nodes.iter().filter(|node| !node.draining).count();
     let odd = |n: usize| if n.is_multiple_of(2) { n.saturating_sub(1) } else { n };
@@ -312,7 +312,7 @@ proptest! {
         for event in &events {
             world.happen(event);
         }
-        // with the dead still dead it comes to rest too
+        // Placement also converges while the failed nodes stay down.
         prop_assert!(world.rests(), "no rest: {:?}", plan(&world.seen()));
         for number in 0..world.view.nodes.len() {
             world.happen(&Event::Revive(number));

@@ -1,5 +1,6 @@
-//! Getting a copy for a state that was lost, before the group starts here: the log and its vote are still there, and with the
-//! state of another member everything that this one ever promised is kept.
+//! Fetches a snapshot to replace a lost state before the group starts. The log and the vote are
+//! intact, so with another member's state this node honours all its earlier votes and
+//! acknowledgements.
 
 use std::path::Path;
 
@@ -18,7 +19,7 @@ use crate::{
     raft::{LogId, codec},
 };
 
-/// Whom to ask.
+/// The node from which a snapshot is fetched.
 pub(crate) struct Source<'a> {
     pub network: &'a dyn Network,
     pub node: NodeId,
@@ -26,7 +27,7 @@ pub(crate) struct Source<'a> {
 
 impl Source<'_> {
     async fn ask(&self, question: Question) -> Result<Bytes, String> {
-        // the copy may have to be made first
+        // The source may have to build the snapshot first.
         let patience = match question {
             Question::Fetch(_) => INSTALL_PATIENCE,
             _ => PART_PATIENCE,
@@ -37,16 +38,17 @@ impl Source<'_> {
     }
 }
 
-/// A copy that is here, whole, and not installed yet.
+/// A complete snapshot that has not been installed yet.
 pub(crate) struct Fetched {
-    /// Its last entry.
+    /// The last entry in the snapshot.
     pub last: LogId,
     applied: Applied,
     copy: Copy,
 }
 
 impl Copies {
-    /// Gets a copy that has entry `at_least`. What came before of the same copy is not fetched again.
+    /// Fetches a snapshot that includes entry `min_index`. Data already received for the same
+    /// snapshot is reused.
     pub(crate) async fn fetch(
         &self,
         source: &Source<'_>,
@@ -86,7 +88,8 @@ impl Copies {
                 let len = (info.size - *have).min(PART as u64);
                 let (file, offset, number) = (file.clone(), *have, number as u32);
                 let read = Read { group, copy: id, file: number, offset, len: len as u32 };
-                // here and not there: the answer has only so much time
+                // The receiver applies the rate limit, because a delay on the sender would count
+                // against the request timeout.
                 bulk.rate.spend(len).await;
                 let data = source.ask(Question::Read(read)).await?;
                 if data.len() as u64 != len {
@@ -101,12 +104,12 @@ impl Copies {
         Ok(Incoming { id, from, applied, files, opened, have, touched })
     }
 
-    /// Makes the copy the state of this member.
+    /// Installs the snapshot as this member's state.
     pub(crate) async fn install(&self, fetched: Fetched) -> Result<(), String> {
         let Fetched { applied, copy, .. } = fetched;
         let folder = copy.folder.clone();
         let install = move |machine: &mut dyn crate::StateMachine| {
-            // a copy that cannot be installed is no failure of the machine
+            // A snapshot that cannot be installed does not fail the state machine.
             let installed = machine.install(&folder).and_then(|()| {
                 machine.checkpoint()?;
                 machine.applied()

@@ -1,4 +1,4 @@
-//! Receiving a copy, checking it, installing it.
+//! Receives, verifies and installs a snapshot.
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
@@ -16,13 +16,13 @@ use crate::{
     raft::{Raft, SnapshotMeta, Vote, codec, machine::SnapshotData},
 };
 
-/// Below the group's folder for copies.
+/// The subdirectory of the group's snapshot directory that holds an incoming snapshot.
 pub(super) const FOLDER: &str = "in";
 
-/// The files of a copy, in its order.
+/// The open files of a snapshot, in the order of its file list.
 pub(super) type Opened = Vec<Arc<dyn File>>;
 
-/// A copy of which not all is here yet.
+/// A partly received snapshot.
 pub(super) struct Incoming {
     pub(super) id: u128,
     pub(super) from: NodeId,
@@ -40,7 +40,8 @@ impl Incoming {
 }
 
 impl Copies {
-    /// Answers a question of another member. `raft` takes the copy over; `next` is the first entry that is not applied here.
+    /// Handles a snapshot request from another member. `raft` installs the snapshot, and `next` is
+    /// the first entry that is not applied locally.
     pub(crate) async fn answer(
         &self,
         raft: &RwLock<Raft>,
@@ -65,7 +66,8 @@ fn failed(error: io::Error) -> String {
     format!("the copy cannot be kept here: {error}")
 }
 
-/// Name of a file until all is there: what an earlier process received is found again.
+/// Returns a file's name during the transfer. The name is stable, so that a restarted process finds
+/// the data received earlier.
 fn unfinished(id: u128, number: usize) -> String {
     format!("{id:032x}.{number}")
 }
@@ -106,7 +108,7 @@ async fn begun(
 }
 
 impl Copies {
-    /// Whether a copy can be installed here. Asked again until it can be.
+    /// Checks that a snapshot can be installed on this node. The sender retries until it can.
     pub(super) fn can_take(&self, files: &[FileInfo], schema: u32) -> Result<(), String> {
         if files.len() > MAX_FILES || !files.iter().all(FileInfo::is_sound) {
             return Err("the copy has impossible files".into());
@@ -121,7 +123,7 @@ impl Copies {
     }
 }
 
-/// Opens the files; what is there of the same copy stays.
+/// Opens the files of a snapshot, and keeps any data already received for it.
 pub(super) fn prepare(
     disk: &dyn Disk,
     folder: PathBuf,
@@ -144,7 +146,7 @@ pub(super) fn prepare(
         opened.push(file);
     }
     let free = disk.free_space(&folder)?;
-    // to install it writes all once more into the database's log and from there into the database
+    // Installing writes all data twice more: to the database's WAL, and from there to the database.
     let total = files.iter().fold(0, |total: u64, file| total.saturating_add(file.size));
     let needed = missing.saturating_add(total.saturating_mul(2));
     if free < needed.saturating_add(MIN_FREE) {
@@ -191,7 +193,8 @@ async fn ended(
     let Some(incoming) = slot.take_if(|incoming| incoming.id == end.copy) else {
         return Err("the copy is not expected here".into());
     };
-    // the lock is held: another copy must not use the folder before this one is installed
+    // The lock stays held, so that no other snapshot uses the directory until this one is
+    // installed.
     copies.end_progress(incoming.from, false);
     let checked = check(copies, &incoming).await;
     let folder = copies.inner.folder.join(FOLDER);
@@ -208,7 +211,8 @@ async fn ended(
     wire::to_bytes(&Ended { term: leader_id.term, node: leader_id.node_id, committed })
 }
 
-/// All is there, on disk, and as it was sent; then the files get their names.
+/// Checks that all files are complete, synced and match their hashes, then gives them their final
+/// names.
 pub(super) async fn check(copies: &Copies, incoming: &Incoming) -> Result<(), String> {
     let bulk = &copies.inner.bulk;
     for ((info, file), have) in incoming.files.iter().zip(&incoming.opened).zip(&incoming.have) {
@@ -247,7 +251,7 @@ mod tests {
             disk.set_capacity(MIN_FREE + free);
             assert_eq!(prepare(&disk, folder.clone(), 1, &files).is_ok(), fits, "{free} free");
         }
-        // what is there already is not needed again
+        // Data that has already been received needs no further space.
         disk.open(&folder.join(unfinished(1, 0)), Open::Write).unwrap().set_len(600).unwrap();
         disk.set_capacity(MIN_FREE + 600 + 2400);
         assert_eq!(prepare(&disk, folder, 1, &files).unwrap().1, [600]);

@@ -1,4 +1,4 @@
-//! Sending a copy to a member that is too far behind for the log.
+//! Sends a snapshot to a member that lags too far to catch up from the log.
 
 use std::{
     io,
@@ -25,14 +25,14 @@ use crate::{
     raft::{Types, Vote},
 };
 
-/// How long a part may take.
+/// The timeout for sending one chunk.
 pub(super) const PART_PATIENCE: Duration = Duration::from_secs(10);
-/// How long checking and installing may take at the other node.
+/// The timeout for verifying and installing a snapshot on the receiver.
 pub(super) const INSTALL_PATIENCE: Duration = Duration::from_secs(1800);
 
 type Failed = StreamingError<Types>;
 
-/// Asked again after a pause.
+/// Returns an error that openraft retries after a backoff.
 fn later(reason: impl ToString) -> Failed {
     StreamingError::Unreachable(Unreachable::from_string(reason))
 }
@@ -44,7 +44,7 @@ fn no_answer(error: LinkError) -> Failed {
     }
 }
 
-/// Where the copy goes.
+/// The node that receives a snapshot.
 struct Receiver<'a> {
     network: &'a dyn Network,
     to: NodeId,
@@ -57,7 +57,7 @@ impl Receiver<'_> {
     }
 }
 
-/// Removes the progress when the sending ends, however it does.
+/// Removes the progress entry when the transfer ends for any reason.
 struct Under<'a>(&'a Copies, NodeId);
 
 impl Drop for Under<'_> {
@@ -67,7 +67,8 @@ impl Drop for Under<'_> {
 }
 
 impl Copies {
-    /// Sends a copy that the log here goes on from and that has entry `at_least`, and returns once it is installed there.
+    /// Sends a snapshot that reaches the start of the local log and includes entry `min_index`.
+    /// Returns once the receiver has installed it.
     pub(crate) async fn send(
         &self,
         network: &dyn Network,
@@ -134,7 +135,7 @@ impl Copies {
         Ok(())
     }
 
-    /// A copy for a member that asks for it.
+    /// Offers a snapshot to a member that has requested one.
     pub(super) async fn offer(&self, at_least: u64) -> Result<Offer, String> {
         let copy = self.outgoing(at_least).await.map_err(|error| error.to_string())?;
         *copy.used.lock() = self.inner.bulk.env.clock.monotonic();
@@ -147,7 +148,7 @@ impl Copies {
         })
     }
 
-    /// Bytes of a copy that was offered.
+    /// Reads a chunk of an offered snapshot.
     pub(super) async fn read(&self, read: &Read) -> Result<Bytes, String> {
         let bulk = &self.inner.bulk;
         let copy = self.inner.outgoing.lock().await.current.clone();
@@ -161,7 +162,8 @@ impl Copies {
         bytes.await.map(Bytes::from).map_err(|error| error.to_string())
     }
 
-    /// The copy that is there if the log goes on from it and it is new enough, otherwise a new one.
+    /// Returns the cached snapshot if it reaches the start of the log and includes entry
+    /// `min_index`. Otherwise builds a new one.
     async fn outgoing(&self, at_least: u64) -> io::Result<Arc<Outgoing>> {
         let inner = &self.inner;
         if inner.unsound.load(Ordering::SeqCst) || inner.machine.damage().is_some() {

@@ -1,5 +1,5 @@
-//! Questions about copies as bytes: version (1), kind (1), then postcard; a part has fixed fields and its
-//! bytes.
+//! The wire format of snapshot requests: the version (1 byte), the kind (1), then postcard. A chunk
+//! instead has fixed-size fields followed by its data.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -11,35 +11,37 @@ const VERSION: u8 = 1;
 const BEGIN: u8 = 1;
 const PART: u8 = 2;
 const END: u8 = 3;
-// older programs do not know the following
+// Earlier releases do not support the following kinds.
 const FETCH: u8 = 4;
 const READ: u8 = 5;
 
-/// A copy is offered.
+/// Starts or resumes a snapshot transfer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Begin {
     pub group: GroupId,
     pub copy: u128,
     /// The leader's term.
     pub term: u64,
-    /// What the copy has applied.
+    /// The last index applied in the snapshot.
     pub index: u64,
-    /// As in [`crate::Applied`].
+    /// As in [`crate::AppliedPosition`].
     pub opaque: Vec<u8>,
     pub files: Vec<FileInfo>,
-    /// [`crate::Schema::needed`]. Follows on the rest, which older programs take without it, and leave out.
+    /// See [`crate::SchemaVersion::needed`]. It is encoded after the other fields, so that earlier
+    /// releases can ignore or omit it.
     #[serde(skip)]
     pub schema: u32,
 }
 
-/// Answer to [`Begin`]: nothing is needed, or the bytes of each file that are there.
+/// The response to [`BeginRequest`]: no snapshot is needed, or the bytes already received of each
+/// file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Begun {
     NotNeeded,
     Have(Vec<u64>),
 }
 
-/// The next bytes of a file.
+/// The next chunk of a file.
 #[derive(Debug)]
 pub(crate) struct Part {
     pub group: GroupId,
@@ -49,7 +51,7 @@ pub(crate) struct Part {
     pub data: Bytes,
 }
 
-/// All parts are there: install it.
+/// Asks the receiver to install the snapshot after all chunks have been sent.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct End {
     pub group: GroupId,
@@ -57,7 +59,7 @@ pub(crate) struct End {
     pub term: u64,
 }
 
-/// The vote of the member that installed it: term, node, committed.
+/// The vote of the member that installed the snapshot.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Ended {
     pub term: u64,
@@ -65,15 +67,15 @@ pub(super) struct Ended {
     pub committed: bool,
 }
 
-/// A member that lost its own state asks for a copy.
+/// Requests a snapshot for a member that has lost its state.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Fetch {
     pub group: GroupId,
-    /// It must have this entry.
+    /// The snapshot must include this entry.
     pub at_least: u64,
 }
 
-/// Answer to [`Fetch`]; as [`Begin`].
+/// The response to [`FetchRequest`]. The fields are as in [`BeginRequest`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Offer {
     pub copy: u128,
@@ -83,7 +85,7 @@ pub(super) struct Offer {
     pub schema: u32,
 }
 
-/// Asks for bytes of a file of a copy that was offered. The answer is these bytes.
+/// Requests a range of a file of an offered snapshot. The response is the raw bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Read {
     pub group: GroupId,
@@ -93,7 +95,7 @@ pub(crate) struct Read {
     pub len: u32,
 }
 
-/// What members ask each other about copies.
+/// A snapshot request between members.
 #[derive(Debug)]
 pub(crate) enum Question {
     Begin(Begin),
@@ -154,7 +156,7 @@ impl Question {
         }
     }
 
-    /// The group that it is about.
+    /// Returns the group that the request concerns.
     pub(crate) fn group(&self) -> GroupId {
         match self {
             Self::Begin(begin) => begin.group,
@@ -188,7 +190,7 @@ mod tests {
         let bytes = Question::Begin(begin).encode().unwrap();
         let Ok(Question::Begin(begun)) = Question::decode(bytes.clone()) else { panic!() };
         assert_eq!((begun.index, begun.schema), (70, 300));
-        // what an older program reads, and what it sends
+        // This is what an earlier release decodes, and what it sends.
         let old: Begin = from_bytes(&bytes[2..]).unwrap();
         assert_eq!((old.index, old.schema), (70, 0));
         let Ok(Question::Begin(begun)) = Question::decode(structured(BEGIN, &old).unwrap()) else {

@@ -1,11 +1,11 @@
-//! Histories that are known to be good or bad.
+//! Tests the checker with known valid and invalid histories.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::*;
 
-/// Client, call, return (0: never), and `w` or `r` with a value (0: never set).
+/// The client, call time, return time (0 for never), `w` or `r`, and the value (0 for unset).
 type Row = (u64, u64, u64, char, u64);
 
 fn history(rows: &[Row]) -> History<&'static str, u64> {
@@ -88,7 +88,8 @@ fn what_one_thing_after_the_other_cannot_show_is_found() {
     }
 }
 
-/// Many clients of a real register; the instant of each operation lies between call and return.
+/// Generates a history of several clients of a correct register. Each operation takes effect
+/// between its call and its return.
 fn real(seed: u64, operations: usize) -> Vec<Row> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
     let mut instants: Vec<(u64, Row)> = Vec::new();
@@ -120,7 +121,7 @@ fn histories_of_a_real_register_are_accepted_and_a_changed_answer_is_found() {
     for seed in 0..40 {
         let mut rows = real(seed, 400);
         assert_eq!(history(&rows).check(), Ok(()), "seed {seed}");
-        // an old answer instead of the one it was, far from its time
+        // Replace the result of a late read with a much older value.
         let last = rows.iter().rposition(|row| row.3 == 'r' && row.4 > 300);
         let Some(last) = last else { continue };
         rows[last].4 = rows.iter().find(|row| row.3 == 'w' && row.2 > 0).unwrap().4;

@@ -1,5 +1,5 @@
-//! A state machine on the simulated disk with the promises of SQLite in WAL mode: a journal that is
-//! not synced, and a checkpoint that is.
+//! A state machine on the simulated disk with the durability of SQLite in WAL mode: the journal is
+//! not synced, and a checkpoint is.
 
 use std::{
     io,
@@ -16,7 +16,7 @@ use crate::{
     sim::SimDisk,
 };
 
-/// What a checkpoint holds, and what the journal adds to.
+/// The state in a checkpoint, which the journal extends.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Content {
     generation: u64,
@@ -132,7 +132,7 @@ impl StateMachine for Journal {
 }
 
 impl Journal {
-    /// Makes the content durable, in place of what was there.
+    /// Durably replaces the checkpoint with the current content.
     fn replace(&mut self) -> io::Result<()> {
         let old = journal(&self.folder, self.content.generation);
         self.content.generation += 1;

@@ -1,8 +1,8 @@
-//! Several nodes in the simulation, with everything going wrong from a seed.
+//! Simulates several nodes with seeded random faults.
 //!
-//! What must hold whatever happens: one leader for a term, logs that match, leaders that have all that
-//! was committed, replicas that apply the same; nothing acknowledged is lost, nothing takes effect
-//! twice, what clients see is linearizable; and when the faults end, everybody goes on soon.
+//! Every run must satisfy election safety, log matching, leader completeness and state machine
+//! safety. No acknowledged command is lost, no command takes effect twice, and client histories are
+//! linearizable. When the faults end, all nodes make progress again soon.
 
 use std::{
     collections::BTreeMap,
@@ -27,19 +27,19 @@ use faults::{Faults, Kind};
 
 use crate::sim::{MINUTES, SEED, THREADS, seeds};
 
-/// Simulated time within which everything must be well again once the faults ended.
+/// The simulated time within which the cluster must recover after the faults end.
 const RECOVERY: Duration = Duration::from_secs(60);
 
-/// What a run was like.
+/// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Report {
-    /// What does not hold.
+    /// The violated invariants.
     violations: Vec<String>,
-    /// Faults, messages and operations by kind.
+    /// The numbers of faults, messages and operations, by kind.
     counts: BTreeMap<&'static str, u64>,
-    /// Differs when anything was different.
+    /// A hash of the run's network events.
     trace: u64,
-    /// Milliseconds of all nodes together.
+    /// The simulated milliseconds, summed over all nodes.
     node_time: u64,
 }
 
@@ -52,13 +52,13 @@ impl Report {
     }
 }
 
-/// What a run is made of.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 struct Plan {
     nodes: u64,
     clients: u64,
     faulty: Duration,
-    /// These kinds only, this often.
+    /// Restricts the faults to these kinds and this range of intervals.
     only: Option<(Vec<Kind>, (u64, u64))>,
 }
 
@@ -93,7 +93,7 @@ fn run_plan(seed: u64, plan: &Plan) -> Report {
     judge(&cluster, &clients)
 }
 
-/// Everybody must go on, and agree.
+/// Runs until all clients have finished and all replicas agree.
 fn recover(cluster: &mut Cluster, clients: &mut Clients) {
     let end = cluster.world.now() + RECOVERY;
     let busy = cluster.world.now() + ms(2000);
@@ -143,11 +143,11 @@ fn judge(cluster: &Cluster, clients: &Clients) -> Report {
     Report { violations, counts, trace: cluster.world.wires().trace(), node_time }
 }
 
-/// Violations after which a test ends.
+/// The number of failing seeds after which a test stops.
 const ENOUGH: usize = 5;
 
-/// Runs the seeds on some threads, prints what was done, and fails with the command that shows a
-/// violation again.
+/// Runs the seeds on several threads and prints statistics. A failure includes the command that
+/// reproduces it.
 fn all_hold(seeds: impl Iterator<Item = u64> + Send, threads: usize) {
     let (seeds, outcome) = (Mutex::new(seeds), Mutex::new((Report::default(), 0, Vec::new())));
     let work = || {
@@ -180,7 +180,7 @@ fn fixed_seeds_of_faults_break_nothing() {
     all_hold(seeds(12), 1);
 }
 
-/// For as many minutes as [`MINUTES`] says, otherwise for some seconds; on as many threads as [`THREADS`] says.
+/// Runs for [`MINUTES_VAR`] minutes, or a few seconds by default, on [`THREADS_VAR`] threads.
 #[test]
 fn new_seeds_of_faults_break_nothing() {
     let minutes = std::env::var(MINUTES).ok().and_then(|value| value.parse::<f64>().ok());

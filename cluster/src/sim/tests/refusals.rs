@@ -1,4 +1,4 @@
-//! What a group answers when the disk under it is full or fails.
+//! Tests how a group responds when its disk is full or fails.
 
 use std::io::ErrorKind;
 
@@ -9,15 +9,15 @@ fn a_full_disk_refuses_proposals_serves_reads_and_recovers() {
     let disk = SimDisk::new(1);
     disk.set_capacity(16 * LOG.segment);
     in_process(async {
-        // the reserve keeps the state machine, which is on the same disk, from failing first
+        // The reserve keeps the state machine, which shares the disk, from failing first.
         let log = LogOptions { min_free: 3 * LOG.segment, ..LOG };
         let (node, groups) = start_with(&disk, 1, log).await.unwrap();
         let command = || Bytes::from(vec![1; 200]);
-        // something else fills the disk
+        // Another program fills the disk.
         let used = 16 * LOG.segment - free(&disk);
         disk.set_capacity(used + 6 * LOG.segment);
         let refused = loop {
-            // never purged: the log grows until there is no room for another segment
+            // The log is never purged, so it grows until another segment does not fit.
             match groups[0].propose(command()).await {
                 Ok(_) => {}
                 Err(error) => break error,

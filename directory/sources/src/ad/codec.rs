@@ -1,4 +1,4 @@
-//! Entries of an Active Directory → what Posthouse knows of them.
+//! Maps Active Directory entries to [`MappedEntry`] values.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Sid;
@@ -10,7 +10,7 @@ use crate::{
     options::{Field, Options, expiry, generalized_time},
 };
 
-/// Maps one entry. Members of a group must be of the extended form and complete.
+/// Maps one entry. The `member` values of a group must be complete and in extended DN form.
 pub fn map(entry: &Entry, options: &Options) -> Result<MappedEntry, Skipped> {
     let key = entry.guid().ok_or_else(|| Skipped::NoKey(entry.dn.clone(), "objectGUID".into()))?;
     let has_class = |class: &str| entry.texts("objectclass").any(|c| c.eq_ignore_ascii_case(class));

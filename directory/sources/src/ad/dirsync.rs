@@ -1,5 +1,6 @@
-//! DirSync (MS-ADTS §3.1.1.3.4.1.3): a controller tells what changed since a cookie that every controller of the domain takes. It
-//! is asked which entries changed; these are then read like all others.
+//! DirSync (MS-ADTS §3.1.1.3.4.1.3). A domain controller reports the changes since a cookie, which
+//! is valid on every controller of the domain. DirSync only identifies the changed entries;
+//! ordinary searches then read them.
 
 use ldap3::{
     Scope,
@@ -16,41 +17,42 @@ use crate::{
 
 /// LDAP_SERVER_DIRSYNC_OID.
 const DIRSYNC: &str = "1.2.840.113556.1.4.841";
-/// LDAP_DIRSYNC_OBJECT_SECURITY: what the account may see is told, and it needs no right to replicate.
+/// LDAP_DIRSYNC_OBJECT_SECURITY. The server returns what the bind account may read, so the account
+/// needs no replication rights.
 const OBJECT_SECURITY: u32 = 1;
-/// Bytes of one answer.
+/// The maximum size of one response, in bytes.
 const MAX_BYTES: u32 = 1 << 20;
-/// Most answers to one question.
+/// The maximum number of responses to one DirSync query.
 const MAX_ANSWERS: usize = 100_000;
-/// Largest cookie that is kept, in bytes; it has some 30 for each controller of the domain.
+/// The maximum cookie size, in bytes. A cookie has about 30 bytes per domain controller.
 const MAX_COOKIE: usize = 64 << 10;
-/// Changed entries above which they are looked for by update sequence number: one search finds only a few by their keys.
+/// Above this number of changed entries, changes are read by update sequence number instead,
+/// because one search by key covers only a few entries.
 const MAX_TOUCHED: usize = 1_000;
-/// Entries that are looked for by one search.
 const STEP: usize = 50;
-/// Who can be mapped, now or before it was deleted.
+/// Matches the entries that can be mapped, including deleted ones.
 const ACCOUNTS: &str = "(|(objectClass=user)(objectClass=group)(objectClass=contact))";
-/// Matches nothing: only the cookie is wanted.
+/// Matches no entries. It is used to obtain a cookie only.
 const NOTHING: &str = "(!(objectClass=*))";
 
-/// What a controller told.
+/// The changes that DirSync reported.
 #[derive(Debug, Default)]
 pub(super) struct Delta {
-    /// objectGUIDs of entries that changed.
+    /// The objectGUIDs of the changed entries.
     touched: Vec<[u8; 16]>,
-    /// Those of entries that were deleted, as far as the account may see them.
+    /// The objectGUIDs of the deleted entries that the bind account may see.
     pub(super) deleted: Vec<Vec<u8>>,
-    /// Where the next question begins.
+    /// The cookie for the next query.
     pub(super) cookie: Vec<u8>,
 }
 
 impl Delta {
-    /// Whether looking for the entries in another way is less work.
+    /// Returns whether so many entries changed that searching by key is the slower method.
     pub(super) fn is_too_much(&self) -> bool {
         self.touched.len() > MAX_TOUCHED
     }
 
-    /// A filter for some of the changed entries; `None`: there are no more.
+    /// Returns the filter for one batch of changed entries, or `None` after the last batch.
     fn filter(&self, step: usize, within: &str) -> Option<String> {
         let keys = self.touched.chunks(STEP).nth(step)?;
         Some(format!("(&{within}{})", one_of(keys.iter().map(<[u8; 16]>::as_slice))))
@@ -58,12 +60,13 @@ impl Delta {
 }
 
 impl Reader {
-    /// Asks what changed since a cookie. An empty one: only where to begin next time.
+    /// Queries the changes since `cookie`. With an empty cookie, it only obtains the initial
+    /// cookie.
     pub(super) async fn delta(&mut self, cookie: &[u8]) -> Result<Delta, SourceError> {
         let base = self.naming_context().to_owned();
         let (filter, attributes) = match cookie.is_empty() {
             true => (NOTHING, &["objectGUID"][..]),
-            // all of them: a filter may look at any attribute
+            // Request all attributes, because the user filter may test any of them.
             false => (ACCOUNTS, &[][..]),
         };
         let mut delta = Delta { cookie: cookie.to_vec(), ..Delta::default() };
@@ -94,7 +97,7 @@ impl Reader {
         Err(self.link.garbled("its answers to DirSync do not end"))
     }
 
-    /// The changed entries that are accounts.
+    /// Reads the changed entries that match the accounts filter.
     pub(super) async fn touched(&mut self, delta: &Delta) -> Result<Entries, SourceError> {
         let (mut entries, within, mut step) = (Entries::default(), self.filter().to_owned(), 0);
         while let Some(filter) = delta.filter(step, &within) {
@@ -105,12 +108,13 @@ impl Reader {
     }
 }
 
-/// The filter of the next page of photos of changed entries. The cursor counts the steps; `None` when there are no more.
+/// Returns the filter for the next batch of photos of changed entries, or `None` after the last
+/// batch. The cursor counts the batches.
 pub(super) fn photos_of(delta: &Delta, cursor: &Cursor, accounts: &str) -> Option<String> {
     delta.filter(cursor.at, &photos_filter(accounts))
 }
 
-/// A filter for entries with these objectGUIDs.
+/// Returns a filter that matches any of these objectGUIDs.
 pub(super) fn one_of<'a>(keys: impl Iterator<Item = &'a [u8]>) -> String {
     let any: String = keys.map(|key| format!("(objectGUID={})", escaped(key))).collect();
     format!("(|{any})")
@@ -120,7 +124,7 @@ fn escaped(key: &[u8]) -> String {
     key.iter().map(|byte| format!("\\{byte:02x}")).collect()
 }
 
-/// SEQUENCE { Flags INTEGER, MaxBytes INTEGER, Cookie OCTET STRING }.
+/// Builds the request control: SEQUENCE { Flags INTEGER, MaxBytes INTEGER, Cookie OCTET STRING }.
 fn request(cookie: &[u8]) -> RawControl {
     let parts = [
         element(0x02, &number(OBJECT_SECURITY)),
@@ -130,16 +134,16 @@ fn request(cookie: &[u8]) -> RawControl {
     RawControl { ctype: DIRSYNC.into(), crit: true, val: Some(element(0x30, &parts.concat())) }
 }
 
-/// Content of an INTEGER.
+/// Encodes the contents octets of an INTEGER.
 fn number(number: u32) -> Vec<u8> {
     let bytes = u64::from(number).to_be_bytes();
-    // the first bit is the sign
+    // The most significant bit is the sign.
     let skip =
         bytes.windows(2).take_while(|pair| matches!(pair, [0, next] if *next < 0x80)).count();
     bytes.into_iter().skip(skip).collect()
 }
 
-/// Tag, length, content (X.690 §8.1).
+/// Encodes tag, length and contents (X.690 §8.1).
 fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len().to_be_bytes();
     let length: Vec<u8> = length.into_iter().skip_while(|byte| *byte == 0).collect();
@@ -156,7 +160,8 @@ fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Whether there is more to ask for, and the next cookie: SEQUENCE { MoreResults INTEGER, unused INTEGER, CookieServer OCTET STRING }.
+/// Returns whether more results follow, and the next cookie. The control value is SEQUENCE {
+/// MoreResults INTEGER, unused INTEGER, CookieServer OCTET STRING }.
 fn response(controls: &[Control]) -> Option<(bool, Vec<u8>)> {
     let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == DIRSYNC)?;
     let (_, tag) = ldap3::asn1::parse_tag(raw.val.as_deref()?).ok()?;

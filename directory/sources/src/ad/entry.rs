@@ -1,25 +1,26 @@
-//! An LDAP entry as it came, with access by attribute name.
+//! A raw LDAP entry, with access to its attributes by name.
 
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-/// Values of one attribute.
 pub type Values = Vec<Vec<u8>>;
 
-/// An entry: distinguished name and attributes, their names in lower case and without options.
+/// An LDAP entry. Attribute names are in lower case and have no options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// Distinguished name without the parts of the extended form.
+    /// The distinguished name, without the components of the extended form.
     pub dn: String,
     /// Values by attribute name.
     pub attributes: BTreeMap<String, Values>,
-    /// Where the values of `member` go on, if there are more than one answer holds (MS-ADTS §3.1.1.3.1.3.3).
+    /// The start of the next range of `member` values, if they do not fit in one response
+    /// (MS-ADTS §3.1.1.3.1.3.3).
     pub more_members: Option<u32>,
 }
 
 impl Entry {
-    /// An entry from what the protocol brought: the distinguished name may be of the extended form, `member` may be a range.
+    /// Builds an entry from a search result. The DN may be in extended form, and `member` may have
+    /// a range option.
     pub fn new(dn: &str, attributes: impl IntoIterator<Item = (String, Values)>) -> Self {
         let mut entry = Self { dn: split_extended_dn(dn).1.to_owned(), ..Self::default() };
         for (description, values) in attributes {
@@ -36,7 +37,7 @@ impl Entry {
         entry
     }
 
-    /// All values as text; those that are not UTF-8 are left out.
+    /// Returns all values of an attribute as text, skipping those that are not UTF-8.
     pub fn texts(&self, name: &str) -> impl Iterator<Item = &str> {
         self.attributes
             .get(name)
@@ -45,28 +46,29 @@ impl Entry {
             .filter_map(|value| std::str::from_utf8(value).ok())
     }
 
-    /// The first value as text, trimmed; empty if there is none.
+    /// Returns the first value as trimmed text, or an empty string.
     pub fn text(&self, name: &str) -> &str {
         self.texts(name).next().unwrap_or_default().trim()
     }
 
-    /// The first value as a number.
+    /// Returns the first value as a number.
     pub fn number(&self, name: &str) -> Option<i64> {
         self.texts(name).next()?.trim().parse().ok()
     }
 
-    /// The first value.
+    /// Returns the first value.
     pub fn bytes(&self, name: &str) -> Option<&[u8]> {
         self.attributes.get(name)?.first().map(Vec::as_slice)
     }
 
-    /// objectGUID, as it is stored.
+    /// Returns the objectGUID in its stored byte order.
     pub fn guid(&self) -> Option<[u8; 16]> {
         self.bytes("objectguid")?.try_into().ok()
     }
 }
 
-/// Takes `<GUID=…>;<SID=…>;CN=…` (MS-ADTS §3.1.1.3.4.1.5) apart: objectGUID as it is stored, and the plain name.
+/// Splits `<GUID=…>;<SID=…>;CN=…` (MS-ADTS §3.1.1.3.4.1.5) into the objectGUID, in its stored byte
+/// order, and the plain DN.
 pub fn split_extended_dn(text: &str) -> (Option<[u8; 16]>, &str) {
     let (mut guid, mut rest) = (None, text);
     while let Some((part, after)) = rest.strip_prefix('<').and_then(|r| r.split_once(">;")) {
@@ -78,7 +80,7 @@ pub fn split_extended_dn(text: &str) -> (Option<[u8; 16]>, &str) {
     (guid, rest)
 }
 
-/// An objectGUID as tools show it.
+/// Formats an objectGUID as administration tools display it.
 pub fn guid_text(key: &[u8]) -> String {
     <[u8; 16]>::try_from(key).map_or_else(
         |_| key.iter().map(|byte| format!("{byte:02x}")).collect(),

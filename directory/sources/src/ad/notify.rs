@@ -1,4 +1,5 @@
-//! Change notification (MS-ADTS §3.1.1.3.4.1.9): a search that does not end, and answers with every entry that changes.
+//! Change notification (MS-ADTS §3.1.1.3.4.1.9): a persistent search that returns each entry when
+//! it changes.
 
 use ldap3::{Scope, SearchEntry, SearchStream, controls::RawControl};
 use posthouse_directory::SourceSpec;
@@ -13,14 +14,15 @@ use crate::{
 /// LDAP_SERVER_NOTIFICATION_OID.
 const NOTIFICATION: &str = "1.2.840.113556.1.4.528";
 
-/// Entries as they change, of a whole domain: controllers take no smaller part and no filter.
+/// A stream of changed entries. It covers the whole domain, because domain controllers accept
+/// neither a narrower base nor a filter.
 pub(crate) struct Changes {
     stream: SearchStream<'static, &'static str, Vec<&'static str>>,
     host: String,
 }
 
 impl Changes {
-    /// Begins to listen at the first controller that works, `preferred` (`host:port`) first.
+    /// Subscribes on the first working domain controller, trying `preferred` (`host:port`) first.
     pub(crate) async fn listen(
         spec: &SourceSpec,
         password: &str,
@@ -63,7 +65,7 @@ impl Changes {
         Ok(Self { stream: started.map_err(failed)?, host })
     }
 
-    /// Waits until something changed that may be mapped.
+    /// Waits for a change to an entry that may be mapped.
     pub(crate) async fn next(&mut self) -> Result<(), SourceError> {
         let Self { stream, host } = self;
         let waiting = async {
@@ -71,7 +73,7 @@ impl Changes {
                 match stream.next().await {
                     Ok(Some(found)) if found.is_ref() || found.is_intermediate() => {}
                     Ok(Some(found)) => {
-                        // Panics on what breaks the protocol; the caller is guarded.
+                        // `construct` panics on malformed entries. The panic is caught below.
                         if may_be_mapped(&SearchEntry::construct(found)) {
                             return Ok(());
                         }
@@ -89,7 +91,7 @@ impl Changes {
     }
 }
 
-/// Computers change all the time: their passwords, and when they were last seen.
+/// Excludes computer accounts, whose passwords and last logon times change constantly.
 fn may_be_mapped(entry: &SearchEntry) -> bool {
     let classes = entry.attrs.get("objectClass").map(Vec::as_slice).unwrap_or_default();
     let has = |class: &str| classes.iter().any(|one| one.eq_ignore_ascii_case(class));
@@ -115,7 +117,7 @@ mod tests {
             (&["top", "person", "contact"], true),
             (&["top", "person", "user", "computer"], false),
             (&["top", "dnsNode"], false),
-            // deleted, or no right to see what it was
+            // The entry was deleted, or the bind account may not read its classes.
             (&[], true),
         ] {
             let values = classes.iter().map(|class| (*class).to_owned()).collect();

@@ -1,10 +1,10 @@
-//! What a controller is asked.
+//! Filters, attribute lists and controls for Active Directory searches.
 
 use ldap3::controls::RawControl;
 
 use crate::SourceError;
 
-/// Attributes that are mapped, besides photos.
+/// The mapped attributes, except photos.
 pub(crate) const ATTRIBUTES: &[&str] = &[
     "objectGUID",
     "objectSid",
@@ -34,21 +34,23 @@ pub(crate) const ATTRIBUTES: &[&str] = &[
     "member;range=0-1499",
 ];
 
-/// Attributes of the search for photos.
+/// The attributes that the photo search requests.
 pub(crate) const PHOTO_ATTRIBUTES: &[&str] = &["objectGUID", "thumbnailPhoto", "jpegPhoto"];
 
-/// Members asked for at a time: what a controller gives at most (MaxValRange).
+/// The number of members requested at a time, which is the server's limit (MaxValRange).
 pub(crate) const MEMBER_STEP: u32 = 1_500;
 
-/// sAMAccountType of ordinary users (SAM_NORMAL_USER_ACCOUNT, MS-SAMR §2.2.1.9); neither computers nor trusts.
+/// Matches the sAMAccountType of ordinary users (SAM_NORMAL_USER_ACCOUNT, MS-SAMR §2.2.1.9), which
+/// excludes computers and trusts.
 const NORMAL_USER: &str = "(sAMAccountType=805306368)";
-/// Accounts that the system itself needs, such as krbtgt and the built-in groups.
+/// Excludes system accounts such as krbtgt and the built-in groups.
 const NOT_CRITICAL: &str = "(!(isCriticalSystemObject=TRUE))";
 
-/// Users (that match `user_filter`), groups and contacts.
+/// Returns the filter for groups, contacts and the users that match `user_filter`.
 ///
 /// # Errors
-/// [`SourceError::BadFilter`]: the administrator's filter is checked by itself, so it can only narrow down.
+/// Returns [`SourceError::BadFilter`] if `user_filter` is not a valid filter on its own. This check
+/// ensures that it can only narrow the result.
 pub(crate) fn accounts_filter(user_filter: &str) -> Result<String, SourceError> {
     let user_filter = user_filter.trim();
     if !user_filter.is_empty() {
@@ -64,34 +66,36 @@ pub(crate) fn accounts_filter(user_filter: &str) -> Result<String, SourceError> 
     ))
 }
 
-/// Narrows a filter to what changed after `usn` on this controller.
+/// Restricts a filter to entries that changed after `usn` on this domain controller.
 pub(crate) fn changed_since(filter: &str, usn: u64) -> String {
     format!("(&(uSNChanged>={}){filter})", usn.saturating_add(1))
 }
 
-/// Who has a photo.
+/// Restricts a filter to entries that have a photo.
 pub(crate) fn photos_filter(filter: &str) -> String {
     format!("(&(|(thumbnailPhoto=*)(jpegPhoto=*)){filter})")
 }
 
-/// Groups that one of these is a direct member of.
+/// Returns a filter for the groups that have one of these DNs as a direct member.
 pub(crate) fn groups_of_filter<'a>(members: impl IntoIterator<Item = &'a str>) -> String {
     let any: String =
         members.into_iter().map(|dn| format!("(member={})", ldap3::ldap_escape(dn))).collect();
     format!("(&(objectCategory=group){NOT_CRITICAL}(|{any}))")
 }
 
-/// What was deleted after `usn`.
+/// Returns a filter for the entries deleted after `usn`.
 pub(crate) fn tombstones_filter(usn: u64) -> String {
     format!("(&(isDeleted=TRUE)(uSNChanged>={}))", usn.saturating_add(1))
 }
 
-/// The name by which an entry is found however often it is moved (MS-ADTS §3.1.1.3.1.2.4).
+/// Returns the GUID-based DN of an entry, which stays valid when the entry moves
+/// (MS-ADTS §3.1.1.3.1.2.4).
 pub(crate) fn guid_dn(key: &[u8]) -> String {
     format!("<GUID={}>", super::guid_text(key))
 }
 
-/// LDAP_SERVER_EXTENDED_DN_OID, names with GUID in text form (MS-ADTS §3.1.1.3.4.1.5).
+/// LDAP_SERVER_EXTENDED_DN_OID, which requests DNs that include the GUID in string form
+/// (MS-ADTS §3.1.1.3.4.1.5).
 pub(crate) fn extended_dn() -> RawControl {
     RawControl {
         ctype: "1.2.840.113556.1.4.529".into(),

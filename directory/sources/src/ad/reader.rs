@@ -1,4 +1,5 @@
-//! Reads an Active Directory: paged searches, ranges of members, tombstones. What it returns is complete, or it is an error.
+//! Reads Active Directory with paged searches, ranged retrieval of members and tombstones. Every
+//! method returns either a complete result or an error.
 
 use std::collections::HashSet;
 
@@ -19,44 +20,45 @@ use crate::{
     watermark::scope_of,
 };
 
-/// Entries of one page.
 const PAGE: i32 = 500;
-/// Entries of one page that has keys only: what a controller gives at most (MaxPageSize).
+/// The page size when only keys are requested, which is the server's limit (MaxPageSize).
 const KEYS_PAGE: i32 = 1_000;
-/// Entries of one page with photos.
 const PHOTO_PAGE: i32 = 50;
-/// New accounts whose groups are looked for by name; with more, all groups are read again.
+/// The maximum number of accounts named in one filter. If more accounts are new, all groups are
+/// read again instead of searching by member.
 const MAX_LOOKED_FOR: usize = 50;
 
-/// A signed-on connection, and what the controller says about itself.
+/// A bound connection to a domain controller, with the state of the current sync.
 pub(crate) struct Reader {
     pub(crate) link: Link,
     facts: Facts,
     options: Options,
     filter: String,
     scope: u64,
-    /// What DirSync told of this reading; `None`: update sequence numbers are compared.
+    /// The changes that DirSync reported for this sync, or `None` if update sequence numbers are
+    /// used.
     delta: Option<Delta>,
-    /// The last reading ended at this database, and it has not been put back since.
+    /// Whether the previous sync ended on this database and the database has not been rolled back
+    /// since.
     pub(crate) goes_on: bool,
-    /// The last reading ended at another controller.
+    /// Whether the previous sync ended on another domain controller.
     pub(crate) has_changed: bool,
 }
 
-/// What a controller says about itself.
+/// Information that a domain controller reports about itself.
 #[derive(Clone, Debug, Default)]
 struct Facts {
-    /// Where to search.
+    /// The search base.
     base: String,
-    /// NetBIOS name of the domain.
+    /// The NetBIOS name of the domain.
     netbios: String,
-    /// Where this reading begins.
+    /// The server's position at the start of this sync.
     watermark: Option<Watermark>,
     naming_context: String,
 }
 
 impl Reader {
-    /// Asks the controller what it is.
+    /// Creates a reader and queries the domain controller's identity.
     pub(crate) async fn open(
         link: Link,
         spec: &SourceSpec,
@@ -87,7 +89,7 @@ impl Reader {
         &self.facts.netbios
     }
 
-    /// What is stored once all of this reading is written.
+    /// Returns the watermark to store once the whole sync has been written.
     pub(crate) fn watermark(&self) -> Option<Vec<u8>> {
         self.facts.watermark.as_ref().map(Watermark::encode)
     }
@@ -100,7 +102,8 @@ impl Reader {
         &self.filter
     }
 
-    /// Where a reading goes on from what is stored: by DirSync where the account may use it, else by update sequence numbers.
+    /// Determines where the sync resumes from the stored watermark. It uses DirSync if the bind
+    /// account may, and update sequence numbers otherwise.
     pub(crate) async fn start(&mut self, stored: Option<&[u8]>) -> Result<Start, SourceError> {
         let stored = stored.and_then(Watermark::decode);
         let (by_number, put_back) = self.by_number(stored.as_ref());
@@ -135,7 +138,8 @@ impl Reader {
         match self.delta(&[]).await {
             Ok(begin) => {
                 self.go_on(begin.cookie);
-                // A cookie that was refused though the account may use DirSync: nobody knows what was missed.
+                // If the cookie was rejected although the account may use DirSync, the missed
+                // changes are unknown, so a full sync is needed.
                 Ok(if cookie.is_empty() { by_number } else { Start::Anew })
             }
             Err(SourceError::Refused { .. } | SourceError::Garbled { .. }) => Ok(by_number),
@@ -149,14 +153,15 @@ impl Reader {
         }
     }
 
-    /// Where update sequence numbers go on, and whether the controller was put back to an older state.
+    /// Returns the resume point by update sequence number, and whether the domain controller was
+    /// rolled back.
     fn by_number(&mut self, stored: Option<&Watermark>) -> (Start, bool) {
         let (Some(stored), Some(now)) = (stored, self.facts.watermark.as_mut()) else {
             return (Start::Anew, false);
         };
         now.remember(stored);
         let usn = stored.at(&now.invocation);
-        // A number above the controller's own: it was put back without telling.
+        // A stored USN above the server's current one indicates a USN rollback.
         let put_back = usn.is_some_and(|usn| usn > now.usn);
         let start = match usn.filter(|_| !put_back && stored.scope == now.scope) {
             None => Start::Anew,
@@ -183,7 +188,8 @@ impl Reader {
                 .link
                 .garbled("its rootDSE has no defaultNamingContext or highestCommittedUSN"));
         };
-        // Without the right to read it, its name stands for the database: a restored backup is not noticed then.
+        // If the invocationId is not readable, the service name identifies the database instead. A
+        // restore from backup then goes unnoticed.
         let service = root.text("dsservicename").to_owned();
         let invocation = match self.link.one(&service, &["invocationId"]).await {
             Ok(Some(entry)) => entry.bytes("invocationid").map(<[u8]>::to_vec),
@@ -223,13 +229,12 @@ impl Reader {
         name.filter(|name| !name.is_empty())
     }
 
-    /// All accounts.
     pub(crate) async fn all(&mut self) -> Result<Entries, SourceError> {
         let filter = self.filter.clone();
         self.accounts(&filter).await
     }
 
-    /// Accounts that changed after `usn`.
+    /// Reads the accounts that changed after `usn`.
     pub(crate) async fn changed(&mut self, usn: u64) -> Result<Entries, SourceError> {
         if let Some(delta) = self.delta.take() {
             let entries = self.touched(&delta).await;
@@ -240,7 +245,8 @@ impl Reader {
         self.accounts(&filter).await
     }
 
-    /// Groups that these new accounts are in: a group does not change when a member begins to be mapped.
+    /// Reads the groups that contain these new accounts. A group does not change when one of its
+    /// members starts to be mapped.
     pub(crate) async fn groups_of(&mut self, members: &[&str]) -> Result<Entries, SourceError> {
         let filter = if members.len() > MAX_LOOKED_FOR {
             "(&(objectCategory=group)(!(isCriticalSystemObject=TRUE)))".to_owned()
@@ -262,7 +268,7 @@ impl Reader {
         entries: &mut Entries,
     ) -> Result<(), SourceError> {
         let base = self.facts.base.clone();
-        // Those with more members than one answer holds: they are completed once the search is over.
+        // Groups whose members do not fit in one response are completed after the search.
         let mut unfinished = Vec::new();
         let mut too_many = false;
         let options = self.options.clone();
@@ -295,7 +301,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Reads the rest of the members of a large group.
+    /// Reads the remaining members of a large group by ranged retrieval.
     async fn complete(&mut self, entry: &mut Entry) -> Result<(), SourceError> {
         while let Some(start) = entry.more_members.take() {
             let have = entry.attributes.get("member").map_or(0, Vec::len);
@@ -332,7 +338,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Visits all accounts, with their keys and names only.
+    /// Visits the key and DN of every account.
     pub(crate) async fn list(
         &mut self,
         visit: &mut (dyn FnMut(Listed) + Send),
@@ -357,7 +363,7 @@ impl Reader {
         self.link.search(search, KEYS_PAGE, &mut found).await
     }
 
-    /// These accounts, if they are there and match the filter.
+    /// Reads those of the given accounts that exist and match the filter.
     pub(crate) async fn some(&mut self, wanted: &[Listed]) -> Result<Entries, SourceError> {
         let mut entries = Entries::default();
         for some in wanted.chunks(MAX_LOOKED_FOR) {
@@ -368,7 +374,6 @@ impl Reader {
         Ok(entries)
     }
 
-    /// Photos of these accounts.
     pub(crate) async fn photos_of(&mut self, wanted: &[Listed]) -> Result<Photos, SourceError> {
         let mut photos = Photos::new();
         for some in wanted.chunks(MAX_LOOKED_FOR) {
@@ -385,7 +390,7 @@ impl Reader {
         Ok(photos)
     }
 
-    /// Which of these keys the domain has.
+    /// Returns those of `keys` that exist in the domain.
     pub(crate) async fn known(&mut self, keys: &[&[u8]]) -> Result<HashSet<Vec<u8>>, SourceError> {
         let base = self.facts.naming_context.clone();
         let mut known = HashSet::new();
@@ -397,7 +402,7 @@ impl Reader {
         Ok(known)
     }
 
-    /// Keys of what was deleted after `usn`, as far as the account for reading may see it.
+    /// Returns the keys of the entries deleted after `usn` that the bind account may see.
     pub(crate) async fn deleted(&mut self, usn: u64) -> Result<Vec<Vec<u8>>, SourceError> {
         if let Some(delta) = &self.delta {
             return Ok(delta.deleted.clone());
@@ -419,13 +424,15 @@ impl Reader {
             .await;
         match found {
             Ok(()) => Ok(keys),
-            // No right to look there: the list of keys tells who is gone.
+            // The bind account may not read tombstones. The key listing detects the deletions
+            // instead.
             Err(SourceError::NoSuchBase(_) | SourceError::Refused { .. }) => Ok(Vec::new()),
             Err(error) => Err(error),
         }
     }
 
-    /// The first account of that sAMAccountName, userPrincipalName, address, name or distinguished name, and what it is here.
+    /// Finds the first account with this sAMAccountName, userPrincipalName, address, common name or
+    /// DN. Returns the entry and its mapping.
     pub(crate) async fn find(
         &mut self,
         name: &str,
@@ -452,7 +459,8 @@ impl Reader {
         Ok(Some((entry, mapped)))
     }
 
-    /// What is read of each account: what is fixed, and what the table names.
+    /// Returns the attributes to request for each account: the fixed ones and those in the mapping
+    /// table.
     fn attributes(&self) -> Vec<String> {
         let mut names: Vec<String> = ad::ATTRIBUTES.iter().map(|name| (*name).to_owned()).collect();
         let exchange = EXCHANGE.iter().map(|name| (*name).to_owned());
@@ -464,7 +472,8 @@ impl Reader {
         names
     }
 
-    /// A page of photos of accounts that changed after `usn` (of all without it).
+    /// Reads the next page of photos of the accounts that changed after `usn`, or of all accounts
+    /// if `usn` is `None`.
     pub(crate) async fn photos(
         &mut self,
         usn: Option<u64>,
@@ -484,7 +493,7 @@ impl Reader {
         let mut photos = Photos::new();
         let cookie = std::mem::take(&mut cursor.cookie);
         let next = self.page_of_photos(&filter, cookie, &mut photos).await?;
-        // after DirSync there may be another step
+        // With DirSync, another batch of keys may follow.
         cursor.finished = next.is_empty() && (self.delta.is_none() || usn.is_none());
         cursor.at += usize::from(next.is_empty());
         cursor.cookie = next;

@@ -9,7 +9,6 @@ use crate::trust::vouch;
 
 pub(crate) const HOST: &str = "dc1.ad.example.test";
 
-/// An authority.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -38,7 +37,7 @@ impl Authority {
     }
 }
 
-/// The certificate of a controller.
+/// Returns the parameters of a domain controller's certificate.
 pub(crate) fn controller() -> CertificateParams {
     let mut params = CertificateParams::new([HOST.to_owned()]).unwrap();
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];

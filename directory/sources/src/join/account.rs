@@ -1,4 +1,4 @@
-//! The machine account: making it, taking it over, its password, its service principal names, its end.
+//! Creates, takes over and removes the machine account, and manages its password and SPNs.
 
 use std::collections::HashSet;
 
@@ -17,91 +17,88 @@ use crate::elsewhere::domain_of;
 
 /// UF_WORKSTATION_TRUST_ACCOUNT (MS-SAMR §2.2.1.13).
 const WORKSTATION_TRUST: i64 = 0x1000;
-/// The other kinds: UF_INTERDOMAIN_TRUST_ACCOUNT, UF_SERVER_TRUST_ACCOUNT, UF_NORMAL_ACCOUNT, UF_PARTIAL_SECRETS_ACCOUNT.
+/// The other account types: UF_INTERDOMAIN_TRUST_ACCOUNT, UF_SERVER_TRUST_ACCOUNT,
+/// UF_NORMAL_ACCOUNT and UF_PARTIAL_SECRETS_ACCOUNT.
 const OTHER_KINDS: i64 = 0x0800 | 0x2000 | 0x0200 | 0x0400_0000;
 /// UF_ACCOUNTDISABLE.
 const DISABLED: i64 = 0x2;
-/// GUID_COMPUTERS_CONTAINER_W (MS-ADTS §6.1.1.4), where computers are made if nothing else is said.
+/// GUID_COMPUTERS_CONTAINER_W (MS-ADTS §6.1.1.4), the default container for computer accounts.
 const COMPUTERS: &str = "AA312825768811D1ADED00C04FD8D5CD";
-/// Service principal names that are looked for in one search.
 const NAMES_AT_ONCE: usize = 40;
 /// LDAP result code `entryAlreadyExists` (RFC 4511 appendix A.2).
 const ALREADY_EXISTS: u32 = 68;
 
-/// The account that is wanted.
+/// The desired state of the machine account.
 #[derive(Clone, Debug)]
 pub struct Wanted {
-    /// sAMAccountName, see [`super::account_of`].
+    /// The sAMAccountName; see [`super::computer_account_name`].
     pub account: String,
-    /// Container, as a distinguished name or relative to the domain; empty: the domain's usual one.
+    /// The container, as a full DN or relative to the domain. An empty string selects the domain's
+    /// default container.
     pub ou: String,
-    /// Host names that clients use, the first being the account's own.
+    /// The host names that clients use. The first is the account's dNSHostName.
     pub hosts: Vec<String>,
-    /// Services on them.
+    /// The services that need an SPN on each host.
     pub services: Vec<&'static str>,
-    /// Whether an account of that name may be taken over.
+    /// Whether an existing account of this name may be taken over.
     pub replace: bool,
 }
 
-/// A user of the directory who may do what is asked for, and his password.
+/// The name and password of a directory user who is authorised for the operation.
 #[derive(Clone)]
 pub struct Administrator {
-    /// `Administrator`, `user@domain` or `DOMAIN\user`.
+    /// `DirectoryCredentials`, `user@domain` or `DOMAIN\user`.
     pub user: String,
-    /// Used once and zeroized.
+    /// The password, which is used once and zeroized.
     pub password: Zeroizing<String>,
 }
 
-/// What was made.
+/// The machine account that a join created or took over.
 #[derive(Clone, Debug, Default)]
 pub struct Made {
-    /// Distinguished name.
     pub dn: String,
-    /// objectGUID.
+    /// The objectGUID.
     pub guid: Vec<u8>,
-    /// DNS name of the domain, in lower case.
+    /// The DNS name of the domain, in lower case.
     pub domain: String,
-    /// NetBIOS name of the domain.
+    /// The NetBIOS name of the domain.
     pub netbios: String,
-    /// Version of the account's key.
+    /// The key version number.
     pub kvno: u32,
-    /// Whether the account is new, and not taken over.
+    /// Whether the account was created rather than taken over.
     pub created: bool,
-    /// Controller that it was made at.
+    /// The domain controller that performed the join.
     pub controller: String,
-    /// Service principal names that could not be set for want of rights.
+    /// The SPNs that could not be set because of insufficient rights.
     pub missing: Vec<String>,
-    /// What the administrator should know.
     pub warnings: Vec<String>,
 }
 
-/// The account as it is in the directory.
+/// The current state of the machine account in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccountState {
-    /// Distinguished name.
     pub dn: String,
-    /// Version of its key (msDS-KeyVersionNumber).
+    /// The key version number (msDS-KeyVersionNumber).
     pub kvno: u32,
-    /// Its service principal names.
+    /// The account's SPNs.
     pub principals: Vec<String>,
-    /// msDS-SupportedEncryptionTypes; missing if not set.
+    /// The value of msDS-SupportedEncryptionTypes, if it is set.
     pub etypes: Option<i64>,
-    /// Whether it is disabled.
     pub disabled: bool,
-    /// When its password was set, in seconds since 1970.
+    /// When the password was last set, in seconds since the Unix epoch.
     pub password_set: Option<i64>,
-    /// This node's clock minus the controller's, in seconds.
+    /// This node's clock minus the domain controller's, in seconds.
     pub skew: Option<i64>,
-    /// Controller that was asked.
+    /// The domain controller that was queried.
     pub controller: String,
-    /// Wanted names that other accounts have.
+    /// The required SPNs that other accounts hold.
     pub conflicts: Vec<Conflict>,
 }
 
-/// Looks whether the account could be made, without making anything.
+/// Checks whether the account could be created, without changing anything.
 ///
 /// # Errors
-/// All that can be known before: see [`JoinError`].
+/// Returns any [`JoinError`] that can be detected in advance.
 pub async fn preflight(
     target: &Target,
     administrator: &Administrator,
@@ -112,10 +109,11 @@ pub async fn preflight(
     check(&mut session, wanted, now).await.map(drop)
 }
 
-/// Makes the account, or takes it over, with this password.
+/// Creates or takes over the account and sets its password.
 ///
 /// # Errors
-/// See [`JoinError`]; after one the directory is as it was, or has an account that can be taken over.
+/// After a [`JoinError`], the directory is either unchanged or has an account that can be taken
+/// over.
 pub async fn make(
     target: &Target,
     administrator: &Administrator,
@@ -165,7 +163,7 @@ async fn fill(
     Ok(())
 }
 
-/// Sets a new password with the old one.
+/// Changes the account's password, authenticating with the old one.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -183,7 +181,7 @@ pub async fn change_password(
     session.modify(&state.dn, changes, "change the machine account's password").await
 }
 
-/// The account as it sees itself, and whether others have its names.
+/// Binds as the account, reads its state and checks for SPN conflicts.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -201,7 +199,8 @@ pub async fn state(
     Ok(state)
 }
 
-/// Gives the account these hosts and takes former ones from it, as far as `by` may. Returns names that are still missing.
+/// Adds the SPNs of the hosts in `spec` and removes those of the `former` hosts, as far as
+/// `credentials` permit. Returns the SPNs that are still missing.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -232,7 +231,8 @@ pub async fn set_hosts(
     add_names(&mut session, &state, &principals).await
 }
 
-/// Removes the account; one that may not be removed is disabled. False: disabled.
+/// Deletes the account, or disables it if deletion is not permitted. Returns `false` if it was only
+/// disabled.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -262,13 +262,13 @@ async fn open_as(target: &Target, account: &str, password: &str) -> Result<Sessi
     Session::open(target, account, password).await
 }
 
-/// Where the account is or will be.
+/// The DN of the existing account, or of the account to create.
 enum Place {
     Present(String),
     New(String),
 }
 
-/// Everything that can be known before anything is made.
+/// Runs all checks that are possible before the directory is changed.
 async fn check(session: &mut Session, wanted: &Wanted, now: Timestamp) -> Result<Place, JoinError> {
     if let Some(seconds) = skew(&session.root, now).filter(|skew| skew.abs() > MAX_SKEW) {
         return Err(JoinError::Clock { host: session.controller.host.clone(), seconds });
@@ -296,7 +296,8 @@ async fn check(session: &mut Session, wanted: &Wanted, now: Timestamp) -> Result
     }
 }
 
-/// Whether it is the account of an ordinary computer: a password set for a controller or a trust would break the domain.
+/// Returns whether the entry is an ordinary computer account. Resetting the password of a domain
+/// controller or a trust account would break the domain.
 fn is_member(entry: &crate::ad::Entry) -> bool {
     let kind = entry.number("useraccountcontrol").unwrap_or_default();
     entry.texts("objectclass").any(|class| class.eq_ignore_ascii_case("computer"))
@@ -314,7 +315,7 @@ async fn place(session: &mut Session, ou: &str) -> Result<String, JoinError> {
     let dn = names::container(ou, &base);
     match session.one(&dn, &["distinguishedName"]).await {
         Ok(Some(_)) => Ok(dn),
-        // what cannot be parsed as a name does not exist either
+        // An unparsable DN is reported as a missing container.
         Ok(None) | Err(JoinError::Source(_)) => Err(JoinError::NoSuchContainer(dn)),
         Err(error) => Err(error),
     }
@@ -348,7 +349,8 @@ async fn create(
             let (account, dn) = (account.to_owned(), made.dn.clone());
             return Err(JoinError::AccountExists { account, dn });
         }
-        // Who was given only the right to make computers may set no more than what they need at first.
+        // A user who may only create computer accounts is limited to the required attributes at
+        // creation.
         Err(error) if may_be_partial(&error) => {}
         Err(error) => return Err(error),
     }
@@ -357,7 +359,8 @@ async fn create(
     complete(session, wanted, password, made).await
 }
 
-/// Sets details one by one: with the administrator's rights, and where they do not reach, with the account's own.
+/// Sets the optional attributes one at a time with the administrator's rights, falling back to the
+/// machine account's own rights.
 async fn complete(
     session: &mut Session,
     wanted: &Wanted,
@@ -409,7 +412,7 @@ async fn take_over(
     complete(session, wanted, password, made).await
 }
 
-/// What the account has besides what it needs to exist.
+/// Returns the attributes that are not required to create the account.
 fn details(wanted: &Wanted) -> Vec<(&'static str, HashSet<Vec<u8>>)> {
     let principals = names::principals(&wanted.hosts, &wanted.services);
     let host = wanted.hosts.first().map_or("", String::as_str);
@@ -422,7 +425,8 @@ fn details(wanted: &Wanted) -> Vec<(&'static str, HashSet<Vec<u8>>)> {
     ]
 }
 
-/// Adds what is missing, one by one, and returns what is still missing for want of rights.
+/// Adds the missing SPNs one at a time. Returns those that could not be added because of
+/// insufficient rights.
 async fn add_names(
     session: &mut Session,
     state: &AccountState,
@@ -476,7 +480,7 @@ async fn read(session: &mut Session, account: &str) -> Result<(AccountState, Vec
     Ok((state, entry.bytes("objectguid").unwrap_or_default().to_vec()))
 }
 
-/// Which of these names other accounts have.
+/// Returns those of `principals` that other accounts hold.
 async fn owners(
     session: &mut Session,
     principals: &[String],
@@ -521,7 +525,7 @@ fn set<'a>(values: impl IntoIterator<Item = &'a str>) -> HashSet<Vec<u8>> {
     values.into_iter().map(|value| value.as_bytes().to_vec()).collect()
 }
 
-/// unicodePwd as it is written: in quotes, UTF-16 (MS-ADTS §3.1.1.3.1.5.1).
+/// Encodes a password as a unicodePwd value: quoted, in UTF-16 (MS-ADTS §3.1.1.3.1.5.1).
 pub fn quoted_password(password: &str) -> Zeroizing<Vec<u8>> {
     let units = format!("\"{password}\"");
     let units = Zeroizing::new(units);

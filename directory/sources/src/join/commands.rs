@@ -1,21 +1,22 @@
-//! What a domain's administrator runs where this cluster may not make its account itself.
+//! Generates the commands that a domain administrator runs when the cluster may not create its own
+//! account.
 
 use super::{keys::user_salt, names};
 
-/// Commands for one kind of domain controller.
+/// The commands for one kind of KDC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commands {
-    /// Where they are run.
+    /// Where the commands are run.
     pub title: &'static str,
-    /// One a line.
+    /// One command per element.
     pub lines: Vec<String>,
 }
 
-/// Name of the file that the commands make.
+/// The name of the keytab that the commands create.
 const FILE: &str = "posthouse.keytab";
 
-/// Commands that make keys for these services and a keytab of them: on Windows and on Samba with a user account that has their
-/// names, elsewhere for each service by itself.
+/// Returns the commands that create keys for these services and export them to a keytab. On Windows
+/// and Samba, one user account holds all SPNs. On other KDCs, each service is a separate principal.
 pub fn commands(
     domain: &str,
     computer: &str,
@@ -42,8 +43,9 @@ pub fn commands(
     ]
 }
 
-/// The account has one AES key, made of its password and its own name (MS-KILE §3.1.1.2). `ktpass` would make another one for each principal: it is told the account's salt, and leaves
-/// its password and its name as they are.
+/// The account has one AES key, derived from its password and its own name (MS-KILE §3.1.1.2). By
+/// default `ktpass` would derive a different key for each principal, so the commands pass the
+/// account's salt and leave its password and UPN unchanged.
 fn windows(domain: &str, realm: &str, user: &str, principals: &[String]) -> Vec<String> {
     let mut lines = vec![
         format!(
@@ -83,7 +85,7 @@ fn samba(user: &str, principals: &[String]) -> Vec<String> {
     lines
 }
 
-/// As root on the KDC itself: nobody has to be given a right for it.
+/// These commands run as root on the KDC, so no administrative principal is needed.
 fn mit(principals: &[String]) -> Vec<String> {
     let run = |query: String| format!("kadmin.local -q '{query}'");
     let make = |name: &String| {

@@ -1,104 +1,93 @@
-//! Why a join or what belongs to it did not work, with what to do about it.
+//! Errors from joining a domain and maintaining the machine account, with their remedies.
 
 use crate::SourceError;
 
-/// Why it did not work. The text names the cause; [`JoinError::remedy`] says what to do.
+/// An error from a join or a related operation. The message states the cause, and
+/// [`JoinError::remedy`] says what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
     /// The domain could not be found or reached.
     #[error(transparent)]
     Source(#[from] SourceError),
-    /// Name or password of the administrator are wrong.
+    /// The administrator's name or password is wrong.
     #[error("the directory refuses the name or the password of {0}")]
     WrongPassword(String),
-    /// The administrator's account may not sign on.
+    /// The administrator's account is not allowed to log in.
     #[error("the directory does not let {user} sign on: {cause}")]
-    AccountRefused {
-        /// Whom.
-        user: String,
-        /// Why.
-        cause: String,
-    },
-    /// Kerberos would refuse everything.
+    AccountRefused { user: String, cause: String },
+    /// The clock skew is so large that Kerberos would reject all requests.
     #[error("the clock of this node is {} {} that of {host}", duration(.seconds.unsigned_abs()), if *.seconds > 0 { "ahead of" } else { "behind" })]
     Clock {
-        /// Controller.
         host: String,
-        /// This node's clock minus the controller's.
+        /// This node's clock minus the domain controller's.
         seconds: i64,
     },
-    /// A name that no computer can have.
+    /// The name is not a valid computer name.
     #[error("{0:?} cannot be the name of a computer")]
     BadName(String),
-    /// There is no such container.
+    /// The container does not exist.
     #[error("{0} does not exist in the directory")]
     NoSuchContainer(String),
-    /// The account is there already, and it was not asked to take it over.
+    /// The account already exists, and taking it over was not requested.
     #[error("there is a computer account {account} already: {dn}")]
     AccountExists {
-        /// sAMAccountName.
+        /// The sAMAccountName.
         account: String,
-        /// Where it is.
         dn: String,
     },
-    /// An account of that name is no member computer; it is never taken over.
+    /// The existing account is not a member computer, so it is never taken over.
     #[error("{account} is not the account of a member computer: {dn}")]
     NotComputer {
-        /// sAMAccountName.
+        /// The sAMAccountName.
         account: String,
-        /// Where it is.
         dn: String,
     },
-    /// Somebody else has names that this domain would need.
+    /// Other accounts hold SPNs that the cluster needs.
     #[error("{}", conflicts(.0))]
     DuplicateNames(Vec<Conflict>),
-    /// The administrator lacks a right.
+    /// The administrator lacks a permission.
     #[error("{user} may not {what}: {text}")]
     NoRight {
-        /// Who.
         user: String,
-        /// What was tried.
         what: String,
-        /// What the controller said.
+        /// The server's diagnostic message.
         text: String,
     },
-    /// An ordinary user has made as many computer accounts as the domain allows him.
+    /// An ordinary user has reached the domain's quota of computer accounts.
     #[error(
         "{0} has made as many computer accounts as the domain allows (ms-DS-MachineAccountQuota)"
     )]
     Quota(String),
-    /// The machine account is gone.
     #[error("the machine account {0} is no longer in the directory")]
     AccountGone(String),
-    /// Services have keys in the realm already, and it was not asked to replace them.
+    /// The services already have keys in the realm, and replacing them was not requested.
     #[error("there are keys already for {}", .0.join(", "))]
     KeysExist(Vec<String>),
-    /// A user's account that has no service principal names: nobody asks for tickets for it.
+    /// The user account has no SPNs, so no client can request a ticket for it.
     #[error("{0} has no service principal names")]
     NoServices(String),
-    /// The KDC made no keys.
+    /// The KDC created no keys.
     #[error("no keys were made: {0}")]
     NoKeys(String),
-    /// The controller answered with an error.
+    /// The domain controller returned an error result.
     #[error("the controller refuses to {what}: {text} (result {code})")]
     Refused {
-        /// What was tried.
         what: String,
-        /// LDAP result code (RFC 4511 §4.1.9).
+        /// The LDAP result code (RFC 4511 §4.1.9).
         code: u32,
-        /// Its text.
+        /// The diagnostic message.
         text: String,
     },
 }
 
-/// A service principal name that another account has.
+/// An SPN that another account holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
-    /// `imap/mail.example.test`.
+    /// The SPN, such as `imap/mail.example.test`.
     pub principal: String,
-    /// sAMAccountName of the other account.
+    /// The sAMAccountName of the other account.
     pub account: String,
-    /// Its distinguished name.
+    /// The DN of the other account.
     pub dn: String,
 }
 
@@ -129,7 +118,7 @@ fn duration(seconds: u64) -> String {
 }
 
 impl JoinError {
-    /// What was asked for and is to blame, as the API names it: `user`, `password`, `computer`, `ou`.
+    /// Returns the API request field that caused the error: `user`, `password`, `computer` or `ou`.
     pub const fn field(&self) -> Option<&'static str> {
         match self {
             Self::WrongPassword(_) => Some("password"),
@@ -142,7 +131,7 @@ impl JoinError {
         }
     }
 
-    /// What the administrator can do.
+    /// Returns advice for the administrator.
     pub fn remedy(&self) -> String {
         match self {
             Self::Source(error) => error.remedy().to_owned(),
@@ -193,7 +182,7 @@ impl JoinError {
         }
     }
 
-    /// Cause and remedy as one text.
+    /// Returns the cause followed by the remedy.
     pub fn explain(&self) -> String {
         format!("{self}. {}", self.remedy())
     }

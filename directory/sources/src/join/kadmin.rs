@@ -1,5 +1,6 @@
-//! Keys in a realm without machine accounts, such as that of an Open Directory: its administrator makes them from here, by `kadmin` of MIT
-//! Kerberos. The protocol behind it has no other implementation that could be linked; the program is part of the appliance.
+//! Creates service keys in a realm without machine accounts, such as that of Open Directory, by
+//! running MIT Kerberos `kadmin` with an administrator's credentials. The kadmin protocol has no
+//! other implementation that could be linked, and the appliance includes the program.
 
 use std::{
     fs::DirBuilder,
@@ -16,26 +17,25 @@ use super::{Administrator, JoinError, Target, realms};
 use crate::locate;
 
 const PROGRAM: &str = "kadmin";
-/// Longest run.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Names of files in the folder of a run.
+/// The names of the files in the temporary directory.
 const CONFIG: &str = "krb5.conf";
 const KEYTAB: &str = "new.keytab";
 
-/// New keys. The KDC has no others from now on.
+/// Newly created keys. They have replaced any previous keys on the KDC.
 pub struct MadeKeys {
-    /// A keytab of them.
     pub keytab: Zeroizing<Vec<u8>>,
-    /// Why there are none for the rest.
+    /// The error that prevented the remaining keys from being created.
     pub broken_off: Option<JoinError>,
 }
 
-/// Makes new keys for these principals (`imap/mail.example.test`). Those that have keys already are an error unless `replace` is set. In `folder`,
-/// which only this node reads, the keys lie for a moment.
+/// Creates new keys for these principals, such as `imap/mail.example.test`. A principal that
+/// already has keys is an error unless `replace` is set. The keys are written briefly to
+/// `directory`, which only this node may read.
 ///
 /// # Errors
-/// [`JoinError::KeysExist`], [`JoinError::WrongPassword`], [`JoinError::NoKeys`] with what the KDC says, and if no controller is found. No key
-/// was made then.
+/// Returns [`JoinError::KeysExist`], [`JoinError::WrongPassword`], [`JoinError::NoKeys`] with the
+/// KDC's message, or an error if no server is found. In these cases no key was created.
 pub async fn make_keys(
     target: &Target,
     realm: &str,
@@ -73,7 +73,8 @@ impl Run {
         let make =
             |name: &String| format!("addprinc -randkey {name}\nktadd -q -k {KEYTAB} {name}\n");
         let made = self.kadmin(by, principals.iter().map(make).collect()).await;
-        // What was made before it broke off has replaced former keys.
+        // Keys created before a failure have already replaced the previous keys, so they must be
+        // returned.
         match (tokio::fs::read(self.folder.join(KEYTAB)).await, made.err()) {
             (Ok(keytab), broken_off) => Ok(MadeKeys { keytab: Zeroizing::new(keytab), broken_off }),
             (Err(_), Some(error)) => Err(error),
@@ -82,7 +83,8 @@ impl Run {
     }
 }
 
-/// A private folder with a configuration that knows nothing but this realm: that of the system may name another one, or none.
+/// A private temporary directory with a krb5.conf for this realm only. The system's configuration
+/// may name another realm, or none.
 struct Run {
     folder: PathBuf,
     program: PathBuf,
@@ -103,7 +105,8 @@ impl Run {
         Ok(run)
     }
 
-    /// What the program prints. Password and queries go in by its stdin, where no other process sees them.
+    /// Runs `kadmin` and returns its output. The password and the queries are passed on stdin,
+    /// where other processes cannot see them.
     async fn kadmin(&self, by: &Administrator, queries: String) -> Result<String, JoinError> {
         if by.password.contains(['\n', '\r']) {
             return Err(JoinError::WrongPassword(by.user.clone()));
@@ -117,10 +120,11 @@ impl Run {
         let mut child = spawned.map_err(|e| failed(format!("{PROGRAM} does not start: {e}")))?;
         let input = Zeroizing::new(format!("{}\n{queries}", *by.password));
         let stdin = child.stdin.take();
-        // beside reading: it answers while it is still being asked
+        // Write concurrently with reading, because `kadmin` produces output before it has read all
+        // input.
         let feed = async {
             if let Some(mut stdin) = stdin {
-                // one that ends early says why
+                // If `kadmin` exits early, it reports the reason on stderr.
                 let _ = stdin.write_all(input.as_bytes()).await;
             }
         };
@@ -146,8 +150,9 @@ fn config(realm: &str, hosts: &[String]) -> String {
     )
 }
 
-/// The line that says why nothing was done. The program ends well although it may not do what it is told, and also complains of what is
-/// no harm: that a principal is there already, or has no policy.
+/// Returns the stderr line that explains a failure. `kadmin` exits successfully even if it lacks a
+/// privilege, and it also prints harmless warnings, for example that a principal already exists or
+/// has no policy.
 fn refusal(complaint: &str, ended_well: bool) -> Option<String> {
     let mut lines = complaint.lines().filter(|line| !line.trim().is_empty());
     let line = match ended_well {

@@ -1,5 +1,5 @@
-//! From a password to Kerberos keys: string-to-key of the AES encryption types (RFC 3962 §4), with the salts of Active
-//! Directory (MS-KILE §3.1.1.2).
+//! Derives Kerberos keys from a password: string-to-key for the AES encryption types (RFC 3962 §4)
+//! with the salts of Active Directory (MS-KILE §3.1.1.2).
 
 use std::num::NonZeroU32;
 
@@ -15,13 +15,13 @@ const AES128: u16 = 17;
 /// aes256-cts-hmac-sha1-96.
 const AES256: u16 = 18;
 
-/// msDS-SupportedEncryptionTypes (MS-KILE §2.2.7) with AES-128 and AES-256, and nothing else.
+/// The msDS-SupportedEncryptionTypes value (MS-KILE §2.2.7) that enables only AES-128 and AES-256.
 pub const AES_ONLY: i64 = 0x18;
 
-/// Rounds of PBKDF2 that Active Directory uses, the default of RFC 3962 §4.
+/// The iteration count that Active Directory uses, which is the default of RFC 3962 §4.
 const ROUNDS: NonZeroU32 = NonZeroU32::new(4_096).expect("not zero");
 
-/// "kerberos", folded to the length of a block (RFC 3961 §5.1).
+/// The string "kerberos", n-folded to the block size (RFC 3961 §5.1).
 const CONSTANT: [u8; 16] = [
     0x6b, 0x65, 0x72, 0x62, 0x65, 0x72, 0x6f, 0x73, 0x7b, 0x9b, 0x5b, 0x2b, 0x93, 0x13, 0x2b, 0x93,
 ];
@@ -29,24 +29,25 @@ const CONSTANT: [u8; 16] = [
 /// A key and its encryption type.
 #[derive(Clone)]
 pub struct Key {
-    /// Encryption type (RFC 3961 §8).
+    /// The encryption type (RFC 3961 §8).
     pub etype: u16,
-    /// The key itself.
     pub bytes: Zeroizing<Vec<u8>>,
 }
 
-/// The keys that a controller makes of a machine's password, the strongest first.
+/// Derives the same keys from a password as a domain controller does, strongest first.
 pub fn keys_of(password: &str, salt: &str) -> Vec<Key> {
     [AES256, AES128].map(|etype| string_to_key(etype, password, salt, ROUNDS)).to_vec()
 }
 
-/// The salt of a machine account: realm, `host`, the account's name without `$`, and the realm's DNS name.
+/// Returns the salt of a machine account: the realm, `host`, the account name without `$`, and the
+/// realm's DNS name.
 pub fn machine_salt(realm: &str, account: &str) -> String {
     let name = account.trim_end_matches('$').to_lowercase();
     format!("{}host{name}.{}", realm.to_uppercase(), realm.to_lowercase())
 }
 
-/// The salt of a user's account: realm and name. `name` is what stands before the `@` of its userPrincipalName, or its sAMAccountName.
+/// Returns the salt of a user account: the realm followed by `name`, which is the part of the
+/// userPrincipalName before the `@`, or the sAMAccountName.
 pub(super) fn user_salt(realm: &str, name: &str) -> String {
     realm.to_uppercase() + name
 }
@@ -65,9 +66,10 @@ fn string_to_key(etype: u16, password: &str, salt: &str, rounds: NonZeroU32) -> 
     Key { etype, bytes }
 }
 
-/// One block; CBC with cipher text stealing comes to the same for it.
+/// Encrypts one block. For a single block, CBC with ciphertext stealing gives the same result.
 fn encrypt(key: &[u8], block: &mut [u8; 16]) {
-    // The lengths are right by construction; with any other the key would not fit and the proof would fail.
+    // The key length is correct by construction. Any other length would yield a wrong key, and
+    // authentication would fail.
     if let Ok(cipher) = Aes128::new_from_slice(key) {
         cipher.encrypt_block(block.into());
     } else if let Ok(cipher) = Aes256::new_from_slice(key) {

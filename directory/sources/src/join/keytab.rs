@@ -1,4 +1,4 @@
-//! Keytab files in the format of MIT Kerberos, version 2.
+//! Writes keytab files in the MIT Kerberos format, version 2.
 
 use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
@@ -10,27 +10,27 @@ const VERSION_2: [u8; 2] = [5, 2];
 /// KRB5_NT_PRINCIPAL (RFC 4120 §6.2).
 const NT_PRINCIPAL: u32 = 1;
 
-/// A keytab that is being written.
 pub struct KeytabWriter {
     realm: String,
     bytes: Zeroizing<Vec<u8>>,
 }
 
 impl KeytabWriter {
-    /// Bytes before the first entry: what follows them can be appended to another file.
+    /// The length of the file header. The entries that follow it can be appended to another keytab.
     pub const HEAD: usize = VERSION_2.len();
 
-    /// An empty one for principals of `realm`.
+    /// Creates an empty keytab for principals of `realm`.
     pub fn new(realm: &str) -> Self {
         Self { realm: realm.to_owned(), bytes: Zeroizing::new(VERSION_2.to_vec()) }
     }
 
-    /// Takes over the entries of another file that are of other realms.
+    /// Copies the entries of other realms from another keytab.
     pub fn keep_other_realms(&mut self, file: &[u8]) {
         self.keep_others(file, |_| true);
     }
 
-    /// Takes over the entries of another file but those of this realm whose name (`imap/mail.example.test`) is replaced.
+    /// Copies the entries of another keytab, except those of this realm for whose name (such as
+    /// `imap/mail.example.test`) `replaced` returns true.
     pub fn keep_others(&mut self, file: &[u8], replaced: impl Fn(&str) -> bool) {
         let Some(mut rest) = file.strip_prefix(&VERSION_2) else { return };
         while let Some((size, after)) = rest.split_first_chunk::<4>() {
@@ -50,7 +50,8 @@ impl KeytabWriter {
         }
     }
 
-    /// Adds a principal without its realm, such as `imap/mail.example.test`.
+    /// Adds a key for a principal, which is given without its realm, such as
+    /// `imap/mail.example.test`.
     pub fn add(&mut self, principal: &str, kvno: u32, made: Timestamp, key: &Key) {
         let mut record = Zeroizing::new(Vec::with_capacity(128));
         let parts: Vec<&str> = principal.split('/').collect();
@@ -60,7 +61,7 @@ impl KeytabWriter {
         }
         record.extend_from_slice(&NT_PRINCIPAL.to_be_bytes());
         record.extend_from_slice(&((made.0 / 1_000) as u32).to_be_bytes());
-        // a version above 255 stands in the long field only
+        // A key version above 255 is stored only in the 32-bit field.
         record.push(u8::try_from(kvno).unwrap_or_default());
         record.extend_from_slice(&key.etype.to_be_bytes());
         data(&mut record, &key.bytes);
@@ -69,7 +70,7 @@ impl KeytabWriter {
         self.bytes.extend_from_slice(&record);
     }
 
-    /// The file.
+    /// Returns the contents of the file.
     pub fn finish(self) -> Zeroizing<Vec<u8>> {
         self.bytes
     }
@@ -80,7 +81,7 @@ fn data(record: &mut Vec<u8>, bytes: &[u8]) {
     record.extend_from_slice(bytes);
 }
 
-/// Name and realm.
+/// Returns the principal name and the realm of a keytab entry.
 fn principal_of(record: &[u8]) -> Option<(String, String)> {
     let (components, mut rest) = record.split_first_chunk::<2>()?;
     let mut next = || {

@@ -1,5 +1,7 @@
-//! A source that trusts only one controller's own certificate stops on the day that this one is renewed, and never knows the other
-//! controllers. The directory itself publishes the company's authorities: if they signed that certificate, they are trusted instead.
+//! Replaces a pinned server certificate with the CAs that the directory publishes. A source that
+//! pins one domain controller's certificate stops working when that certificate is renewed, and
+//! cannot use the other controllers. If a published CA signed the pinned certificate, that CA is
+//! trusted instead.
 
 use ldap3::Scope;
 use rustls_pki_types::{CertificateDer, UnixTime, pem::PemObject};
@@ -8,43 +10,45 @@ use x509_parser::parse_x509_certificate;
 use super::{JoinError, Target, look, pem, session::Session};
 use crate::{Flaw, dn, trust};
 
-/// Containers that members of a domain take authorities from (MS-WCCE §3.2.1.4.3.1, below Public Key Services). Only those who
-/// administer the company's authorities may write there.
+/// The containers below Public Key Services from which domain members take their CAs
+/// (MS-WCCE §3.2.1.4.3.1). Only the organisation's PKI administrators may write to them.
 const PUBLISHED: [&str; 3] = ["CN=Certification Authorities", "CN=NTAuthCertificates", "CN=AIA"];
-/// Most authorities that are stored.
+/// The maximum number of CA certificates that are stored.
 const MAX_AUTHORITIES: usize = 12;
 
-/// For how long a source can trust its controllers.
+/// The result of looking for the CAs that issued a pinned certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lasting {
-    /// These authorities (PEM) signed the certificate that was agreed to: with them all controllers and renewed certificates are trusted.
+    /// These CAs (PEM) signed the pinned certificate. Trusting them covers all domain controllers
+    /// and renewed certificates.
     Authorities(String),
-    /// Only that certificate is trusted.
+    /// Only the pinned certificate is trusted.
     Until {
-        /// The controller whose it is.
+        /// The domain controller that presents the certificate.
         host: String,
-        /// Its last second, since 1970.
+        /// The certificate's expiry, in seconds since the Unix epoch.
         end: i64,
-        /// Why there is no authority.
+        /// Why no CA was found.
         cause: String,
-        /// What to do about it, if giving the authority is not enough.
+        /// The remedy, if configuring the CA is not sufficient.
         remedy: Option<&'static str>,
     },
 }
 
-/// Whether a source trusts nothing but controllers' own certificates.
+/// Returns whether `ca` contains only server certificates and no CA.
 pub fn is_pinned(ca: &str) -> bool {
     trust::pinned(ca).is_some()
 }
 
-/// When the last of the certificates that a source trusts ends, in seconds since 1970; `None` if it trusts the system's authorities.
+/// Returns the latest expiry among the trusted certificates, in seconds since the Unix epoch, or
+/// `None` if the source uses the system's CAs.
 pub fn trust_ends(ca: &str) -> Option<i64> {
     let all = CertificateDer::pem_slice_iter(ca.as_bytes()).filter_map(Result::ok);
     all.filter_map(|one| look::end(&one)).max()
 }
 
-/// What a source that trusts only controllers' own certificates should trust instead, as the directory tells a user over such a connection. `None` if
-/// it knows authorities.
+/// Reads the directory's published CAs over a connection with a pinned certificate, and determines
+/// what the source should trust instead. Returns `None` if the source already trusts a CA.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -56,7 +60,7 @@ pub async fn lasting(
     let Some(pinned) = trust::pinned(&target.ca) else { return Ok(None) };
     let mut session = Session::open(target, user, password).await?;
     let chain = look::chain(target, &session.controller).await?;
-    // another machine may answer by that name this time
+    // The chain comes from a second connection, which may have reached another host with this name.
     let own = chain.first().filter(|own| pinned.contains(own));
     let Some(own) = own else {
         return Err(JoinError::Source(crate::SourceError::Certificate {
@@ -68,7 +72,7 @@ pub async fn lasting(
     let host = session.controller.host.clone();
     Ok(Some(match signers(&published, &chain, &host) {
         Ok(found) => {
-            // what was agreed to of others stays
+            // The pinned certificates of other servers are retained.
             let others = pinned.iter().filter(|one| *one != own);
             Lasting::Authorities(found.iter().chain(others).map(|one| pem(one)).collect())
         }
@@ -78,7 +82,7 @@ pub async fn lasting(
     }))
 }
 
-/// The authorities that the directory publishes.
+/// Reads the unexpired CA certificates that the directory publishes.
 async fn published(session: &mut Session) -> Result<Vec<CertificateDer<'static>>, JoinError> {
     let services = format!("CN=Public Key Services,CN=Services,{}", session.root.configuration);
     let found =
@@ -103,16 +107,17 @@ async fn published(session: &mut Session) -> Result<Vec<CertificateDer<'static>>
     Ok(all)
 }
 
-/// Why nobody vouches for it, and what to do if that is known.
+/// Why no published CA validates the certificate, and the remedy if one is known.
 type NoSigner = (String, Option<&'static str>);
 
-/// Those that vouch for a controller, with the next certificates of the same authorities; or why there are none.
+/// Returns the published CAs that validate the chain, together with the renewed certificates of the
+/// same CAs.
 fn signers(
     published: &[CertificateDer<'static>],
     chain: &[CertificateDer<'static>],
     host: &str,
 ) -> Result<Vec<CertificateDer<'static>>, NoSigner> {
-    // those between a root and the controller are not shown by every controller, but they are published
+    // Not every server sends its intermediate certificates, but the directory publishes them.
     let whole = [chain, published].concat();
     let mut flaws = Vec::new();
     let mut names = Vec::new();
@@ -125,7 +130,7 @@ fn signers(
     let is_of_them = |one: &&CertificateDer<'_>| subject(one).is_some_and(|s| names.contains(&s));
     let found: Vec<_> =
         published.iter().filter(is_of_them).take(MAX_AUTHORITIES).cloned().collect();
-    // a root alone does not do if the one below it is neither shown nor stored
+    // A root is not sufficient if the intermediate is neither sent by the server nor stored.
     let stored = trust::vouch(&found, chain, host);
     match (found.is_empty(), stored) {
         (false, Ok(())) => Ok(found),

@@ -1,4 +1,5 @@
-//! Finds a domain and looks at it before anything is tried: controllers, clock, certificate. No password is needed.
+//! Locates a domain and checks its controllers, clock and certificate before a join. The probe
+//! needs no credentials.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_cluster::Timestamp;
@@ -15,53 +16,52 @@ use crate::{
     trust,
 };
 
-/// Difference of clocks that Kerberos takes, in seconds (RFC 4120 §8.2).
+/// The maximum clock skew that Kerberos accepts, in seconds (RFC 4120 §8.2).
 pub const MAX_SKEW: i64 = 300;
 
-/// What was found.
+/// The result of probing a domain.
 #[derive(Clone, Debug, Default)]
 pub struct Look {
-    /// Controllers, `host:port`, in the order in which they are tried.
+    /// The domain controllers as `host:port`, in the order in which they are tried.
     pub controllers: Vec<String>,
-    /// The one that was looked at.
+    /// The domain controller that was probed.
     pub controller: String,
-    /// Default naming context; empty while the certificate is not trusted.
+    /// The default naming context. It is empty if the certificate is not trusted.
     pub base: String,
-    /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
+    /// This node's clock minus the domain controller's, in seconds. It is `None` if the certificate
+    /// is not trusted.
     pub skew: Option<i64>,
-    /// What the controller shows.
+    /// The certificate that the administrator can choose to trust.
     pub certificate: Option<Shown>,
-    /// The first end of validity in the chain that it shows, in seconds since 1970.
+    /// The earliest expiry in the presented chain, in seconds since the Unix epoch.
     pub end: Option<i64>,
-    /// Whether it is trusted.
+    /// Whether the certificate is trusted.
     pub trusted: bool,
-    /// Why not.
+    /// Why the certificate is not trusted.
     pub distrust: String,
-    /// What to do about it.
+    /// The remedy for `certificate_error`.
     pub remedy: String,
 }
 
-/// A certificate that an administrator may agree to.
+/// A certificate that an administrator can choose to trust.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shown {
-    /// Whose it is.
     pub subject: String,
-    /// Who signed it.
     pub issuer: String,
-    /// SHA-256 of it, in hexadecimal with colons.
+    /// The SHA-256 fingerprint, in colon-separated hexadecimal.
     pub fingerprint: String,
-    /// Last second of its validity, since 1970.
+    /// The expiry, in seconds since the Unix epoch.
     pub not_after: i64,
-    /// Whether it is that of an authority, so that certificates which it signs later are trusted, too.
+    /// Whether this is a CA certificate, in which case the certificates that it issues later are
+    /// also trusted.
     pub authority: bool,
-    /// The certificate.
     pub pem: String,
 }
 
-/// Looks at the first controller that answers.
+/// Probes the first domain controller that responds.
 ///
 /// # Errors
-/// [`JoinError::Source`] if none is found or none answers.
+/// Returns [`JoinError::Source`] if none is found or none responds.
 pub async fn look(target: &Target, now: Timestamp) -> Result<Look, JoinError> {
     let spec = target.spec("");
     let controllers = locate::controllers(&spec).await?;
@@ -100,7 +100,7 @@ pub async fn look(target: &Target, now: Timestamp) -> Result<Look, JoinError> {
     })))
 }
 
-/// This node's clock minus the controller's.
+/// Returns this node's clock minus the domain controller's, in seconds.
 pub(crate) fn skew(root: &Root, now: Timestamp) -> Option<i64> {
     Some((now.0 / 1_000) as i64 - root.time?)
 }
@@ -109,7 +109,7 @@ fn is_distrust(error: &SourceError) -> bool {
     matches!(error, SourceError::Certificate { .. })
 }
 
-/// The certificates that a controller shows, its own first.
+/// Returns the certificate chain that a domain controller presents, leaf first.
 pub(super) async fn chain(
     target: &Target,
     controller: &Controller,
@@ -120,7 +120,8 @@ pub(super) async fn chain(
     shown.map_err(|cause| SourceError::Tls { host: controller.to_string(), cause })
 }
 
-/// The certificate to agree to: that of the authority if the controller shows it, else its own.
+/// Returns the certificate to offer to the administrator, and the earliest expiry in the chain. It
+/// is the CA certificate if the server presents one, and otherwise the leaf.
 async fn shown(
     target: &Target,
     controller: &Controller,
@@ -136,7 +137,7 @@ async fn shown(
     Ok((described, chain.iter().filter_map(end).min()))
 }
 
-/// Last second of a certificate's validity, since 1970.
+/// Returns a certificate's notAfter time, in seconds since the Unix epoch.
 pub(super) fn end(certificate: &CertificateDer<'_>) -> Option<i64> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
     Some(parsed.validity().not_after.timestamp())
@@ -156,7 +157,7 @@ fn describe(certificate: &CertificateDer<'_>) -> Option<Shown> {
     })
 }
 
-/// A certificate in PEM (RFC 7468).
+/// Encodes a certificate as PEM (RFC 7468).
 pub fn pem(der: &[u8]) -> String {
     let text = STANDARD.encode(der);
     let lines: Vec<&str> =

@@ -1,4 +1,5 @@
-//! What is remembered of a machine account: a document of [`posthouse_directory::Space::Machine`].
+//! The stored state of a machine account: a document in
+//! [`posthouse_directory::Space::MachineAccount`].
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,36 +7,39 @@ use zeroize::Zeroizing;
 
 use super::{KeytabWriter, keys_of, machine_salt, principals};
 
-/// Length of a machine's password in characters of 64 kinds: 384 bits.
+/// The number of random characters in a machine password. With an alphabet of 64, this gives 384
+/// bits.
 const PASSWORD_LENGTH: usize = 64;
 
-/// A machine account of this cluster. The passwords in it are sealed by `auth`'s vault.
+/// A machine account of this cluster. Its passwords are sealed by the vault in `auth`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Machine {
-    /// sAMAccountName, such as `POSTHOUSE$`.
+    /// The sAMAccountName, such as `POSTHOUSE$`.
     pub account: String,
-    /// Distinguished name when it was joined.
+    /// The DN at the time of the join.
     pub dn: String,
-    /// DNS name of the domain.
+    /// The DNS name of the domain.
     pub domain: String,
-    /// NetBIOS name of the domain: what a member gives in an NTLM challenge.
+    /// The NetBIOS name of the domain, which a domain member sends in an NTLM challenge.
     pub netbios: String,
-    /// Host names besides those of the nodes: what clients use for all of them.
+    /// The host names that clients use for the cluster as a whole, in addition to the nodes' own
+    /// names.
     pub names: Vec<String>,
-    /// Hosts that the account should have service principal names for.
+    /// The hosts for which the account should have SPNs.
     pub hosts: Vec<String>,
-    /// Services that it has names for on each of them.
+    /// The services that have an SPN on each host.
     pub services: Vec<String>,
-    /// Service principal names that are missing in the directory for want of rights.
+    /// The SPNs that are missing from the directory because of insufficient rights.
     pub missing: Vec<String>,
     /// The password in use.
     pub current: MachineKey,
-    /// One that is being set: stored before the directory is told, so that a crash loses neither.
+    /// The password that is being set. It is stored before the directory is updated, so that a
+    /// crash loses neither password.
     pub pending: Option<MachineKey>,
-    /// Former ones, for tickets that were made before the change.
+    /// The previous passwords, which decrypt tickets issued before a change.
     pub previous: Vec<MachineKey>,
-    /// When it was joined, in milliseconds since 1970.
+    /// The time of the join, in milliseconds since the Unix epoch.
     pub joined: u64,
 }
 
@@ -43,48 +47,51 @@ pub struct Machine {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MachineKey {
-    /// Version of the keys that the controllers make of it.
+    /// The version number of the keys that are derived from this password.
     pub kvno: u32,
-    /// Sealed, in Base64.
+    /// The sealed password, in Base64.
     pub secret: String,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub made: u64,
-    /// When it goes out of use, in milliseconds since 1970; 0: not yet known.
+    /// The time at which the password is retired, in milliseconds since the Unix epoch, or 0 if
+    /// that is not yet known.
     pub until: u64,
-    /// Nodes that had been removed from the cluster when it was made. Those that were removed later know it.
+    /// The number of nodes that had been removed from the cluster when the password was created.
+    /// Nodes removed later know the password.
     pub removed_nodes: usize,
-    /// Once this one is in use, the ones before are not taken any more.
+    /// Whether the previous passwords are discarded once this one is in use.
     pub forgets: bool,
 }
 
 impl Machine {
-    /// Kerberos realm.
+    /// Returns the Kerberos realm.
     pub fn realm(&self) -> String {
         self.domain.to_uppercase()
     }
 
-    /// NetBIOS name of the computer: the account without `$`.
+    /// Returns the NetBIOS name of the computer, which is the account name without `$`.
     pub fn computer(&self) -> &str {
         self.account.trim_end_matches('$')
     }
 
-    /// What to bind with.
+    /// Returns the name to use in an LDAP bind.
     pub fn bind_name(&self) -> String {
         format!("{}@{}", self.account, self.domain)
     }
 
-    /// Its own principal.
+    /// Returns the account's own Kerberos principal.
     pub fn principal(&self) -> String {
         format!("{}@{}", self.account, self.realm())
     }
 
-    /// The keys that tickets may be made with, the present ones first.
+    /// Returns all keys that tickets may be encrypted with, starting with the current one.
     pub fn keys(&self) -> impl Iterator<Item = &MachineKey> {
         std::iter::once(&self.current).chain(&self.pending).chain(&self.previous)
     }
 
-    /// The keytab for all of [`Machine::keys`], names that the directory has first. `open` unseals a password; `None` if it cannot.
-    /// Entries of other realms in `present` stay.
+    /// Builds the keytab for all [`Machine::keys`], with the SPNs that are registered in the
+    /// directory first. Entries of other realms are copied from `existing`. Returns `None` if
+    /// `unseal` cannot decrypt a password.
     pub fn keytab(
         &self,
         services: &[&str],
@@ -112,7 +119,8 @@ impl Machine {
     }
 }
 
-/// A random password for a machine account. It has characters of all kinds, for domains that insist on it.
+/// Generates a random password for a machine account. It contains all character classes, for
+/// domains that enforce password complexity.
 pub fn machine_password() -> Zeroizing<String> {
     use rand::Rng;
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -151,7 +159,8 @@ mod tests {
         let unsealed = |key: &MachineKey| Some(Zeroizing::new(format!("password {}", key.kvno)));
         let keytab = machine.keytab(&["imap", "smtp"], b"", unsealed).unwrap();
         let text = String::from_utf8_lossy(&keytab).into_owned();
-        // two services and the account itself, in two encryption types, in three versions
+        // There are three principals (two services and the account), two encryption types and three
+        // key versions.
         assert_eq!(text.matches("AD.TEST").count(), 18);
         let other = |key: &MachineKey| (key.kvno == 2).then(Zeroizing::default);
         assert!(machine.keytab(&["imap"], b"", other).is_none(), "a key is silently left out");

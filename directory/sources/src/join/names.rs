@@ -1,21 +1,21 @@
-//! Names that the join deals with: hosts, services, accounts.
+//! Builds and validates the host, service and account names used in a join.
 
 use super::JoinError;
 
-/// Longest NetBIOS name of a computer.
+/// The maximum length of a computer's NetBIOS name.
 const MAX_COMPUTER: usize = 15;
-/// Most host names of one machine account.
+/// The maximum number of host names of one machine account.
 pub const MAX_HOSTS: usize = 64;
 
-/// Service principal names for all services on all hosts: `imap/mail.example.test`.
+/// Returns the SPN of every service on every host, such as `imap/mail.example.test`.
 pub fn principals(hosts: &[String], services: &[&str]) -> Vec<String> {
     hosts.iter().flat_map(|host| services.iter().map(move |s| format!("{s}/{host}"))).collect()
 }
 
-/// sAMAccountName of a computer of that name.
+/// Returns the sAMAccountName for a computer name.
 ///
 /// # Errors
-/// [`JoinError::BadName`].
+/// Returns [`JoinError::BadName`] if the name is invalid.
 pub fn account_of(computer: &str) -> Result<String, JoinError> {
     let name = computer.trim().trim_end_matches('$').to_uppercase();
     let good = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -26,13 +26,13 @@ pub fn account_of(computer: &str) -> Result<String, JoinError> {
     Ok(format!("{name}$"))
 }
 
-/// A user's name as a controller takes it: a bare one is one of this domain.
+/// Returns the bind name for a user. An unqualified name is qualified with `domain`.
 pub(super) fn bind_name(user: &str, domain: &str) -> String {
     let user = user.trim();
     if user.contains(['@', '\\', '=']) { user.to_owned() } else { format!("{user}@{domain}") }
 }
 
-/// The distinguished name of a container: as it is, or relative to the domain.
+/// Returns the full DN of a container that is given either in full or relative to the domain.
 pub(super) fn container(ou: &str, base: &str) -> String {
     let ou = ou.trim().trim_end_matches(',');
     if ou.to_lowercase().ends_with(&base.to_lowercase()) {

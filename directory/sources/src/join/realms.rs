@@ -1,10 +1,11 @@
-//! What the Kerberos library has to know of realms whose servers DNS does not name.
+//! Generates the Kerberos configuration for realms whose servers are not published in DNS.
 
 use posthouse_directory::{SourceSpec, SourceTls};
 
 use crate::locate::Controller;
 
-/// The section `[realms]` of a krb5.conf: each realm with the hosts that give tickets, change passwords and make keys.
+/// Returns the `[realms]` section of a krb5.conf, which lists each realm's hosts as KDC, kpasswd
+/// server and admin server.
 pub fn realms<'a>(all: impl IntoIterator<Item = (&'a str, &'a [String])>) -> String {
     let mut text = "[realms]\n".to_owned();
     for (realm, hosts) in all.into_iter().filter(|(realm, _)| is_host(realm)) {
@@ -20,17 +21,17 @@ pub fn realms<'a>(all: impl IntoIterator<Item = (&'a str, &'a [String])>) -> Str
     text
 }
 
-/// Nothing else gets into the file.
+/// Returns whether a name can be written to krb5.conf without injecting other content.
 fn is_host(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:".contains(c))
 }
 
-/// Host names of the controllers that a source lists, without their ports.
+/// Returns the host names of a source's configured servers, without ports.
 pub fn listed_hosts(spec: &SourceSpec) -> Vec<String> {
     spec.controllers.iter().filter(|one| !one.trim().is_empty()).map(|one| host_of(one)).collect()
 }
 
-/// The host of a controller as it is listed, `host:port` or `host`.
+/// Returns the host part of `host:port` or `host`.
 pub fn host_of(controller: &str) -> String {
     Controller::parse(controller, SourceTls::Ldaps).host
 }

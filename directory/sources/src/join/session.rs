@@ -1,4 +1,4 @@
-//! A signed-on connection to a controller that can change things, and what the controller says about itself.
+//! A bound connection to a domain controller, used to read the root DSE and to modify entries.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -15,9 +15,8 @@ use crate::{
     options,
 };
 
-/// Longest wait for an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
-/// Most entries of one answer.
+/// The maximum number of entries in one search result.
 const MAX_ENTRIES: usize = 1_000;
 
 /// LDAP result codes (RFC 4511 appendix A.2).
@@ -25,24 +24,24 @@ const CONSTRAINT_VIOLATION: u32 = 19;
 const INSUFFICIENT_RIGHTS: u32 = 50;
 const UNWILLING: u32 = 53;
 
-/// ERROR_DS_MACHINE_ACCOUNT_QUOTA_EXCEEDED (MS-ERREF §2.2), as it stands in the text of an answer.
+/// ERROR_DS_MACHINE_ACCOUNT_QUOTA_EXCEEDED (MS-ERREF §2.2), as it appears in a diagnostic message.
 const QUOTA: &str = "0000216D";
 
-/// Where a domain is.
+/// The connection settings for a domain.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// Its DNS name.
+    /// The DNS name of the domain.
     pub domain: String,
-    /// Controllers as `host` or `host:port`; empty: found by SRV records.
+    /// The domain controllers as `host` or `host:port`. If the list is empty, they are located
+    /// through SRV records.
     pub controllers: Vec<String>,
-    /// Protection.
     pub tls: SourceTls,
-    /// Certificates to trust (PEM), see [`crate::client_config`]; empty: the system's authorities.
+    /// The trusted certificates (PEM); see [`crate::client_config`]. If it is empty, the system's
+    /// CAs are used.
     pub ca: String,
 }
 
 impl Target {
-    /// Where a source is.
     pub fn of(spec: &SourceSpec) -> Self {
         Self {
             domain: spec.directory_domain.clone(),
@@ -52,7 +51,7 @@ impl Target {
         }
     }
 
-    /// What the connection code understands.
+    /// Converts the target to the `SourceSpec` that the connection code expects.
     pub(crate) fn spec(&self, bind_name: &str) -> SourceSpec {
         SourceSpec {
             id: SourceId(fresh_id()),
@@ -75,14 +74,14 @@ impl Target {
     }
 }
 
-/// What a controller says about itself.
+/// The values read from a domain controller's root DSE.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Root {
-    /// Default naming context.
+    /// The default naming context.
     pub(crate) base: String,
-    /// Configuration naming context.
+    /// The configuration naming context.
     pub(crate) configuration: String,
-    /// Its clock, in seconds since 1970.
+    /// The server's clock, in seconds since the Unix epoch.
     pub(crate) time: Option<i64>,
 }
 
@@ -96,7 +95,7 @@ impl Root {
     }
 }
 
-/// A signed-on connection.
+/// A bound connection to a domain controller.
 pub(crate) struct Session {
     ldap: Ldap,
     pub(crate) controller: Controller,
@@ -106,7 +105,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Signs on at the first controller that works.
+    /// Binds to the first working domain controller.
     pub(crate) async fn open(
         target: &Target,
         user: &str,
@@ -139,7 +138,8 @@ impl Session {
         Err(first.map_or_else(|| none(target), JoinError::from))
     }
 
-    /// The same domain at this controller: what it was told has not reached the others yet.
+    /// Returns the target restricted to this domain controller, because changes made here have not
+    /// yet replicated to the others.
     pub(crate) fn target(&self) -> Target {
         Target { controllers: vec![self.controller.address()], ..self.target.clone() }
     }
@@ -153,7 +153,7 @@ impl Session {
         Ok(root)
     }
 
-    /// One entry.
+    /// Reads the entry with this DN, if it exists.
     pub(crate) async fn one(
         &mut self,
         base: &str,
@@ -167,7 +167,7 @@ impl Session {
         }
     }
 
-    /// Entries below the domain.
+    /// Searches the whole domain.
     pub(crate) async fn find(
         &mut self,
         filter: &str,
@@ -177,7 +177,6 @@ impl Session {
         self.search(&base, Scope::Subtree, filter, attributes).await
     }
 
-    /// A search.
     pub(crate) async fn search(
         &mut self,
         base: &str,
@@ -190,7 +189,6 @@ impl Session {
         Ok(guarded(&host, reading).await?)
     }
 
-    /// Makes an entry.
     pub(crate) async fn add(
         &mut self,
         dn: &str,
@@ -201,7 +199,6 @@ impl Session {
         self.outcome(answer, what)
     }
 
-    /// Changes an entry.
     pub(crate) async fn modify(
         &mut self,
         dn: &str,
@@ -212,7 +209,6 @@ impl Session {
         self.outcome(answer, what)
     }
 
-    /// Removes an entry.
     pub(crate) async fn delete(&mut self, dn: &str, what: &str) -> Result<(), JoinError> {
         let answer = self.ldap.with_timeout(ANSWER_TIMEOUT).delete(dn).await;
         self.outcome(answer, what)
@@ -234,7 +230,8 @@ impl Session {
     }
 }
 
-/// Whether a refusal may concern single attributes: an entry or a change with fewer of them may pass.
+/// Returns whether an error may concern individual attributes, so that a request with fewer
+/// attributes may succeed.
 pub(crate) fn may_be_partial(error: &JoinError) -> bool {
     matches!(
         error,
@@ -243,7 +240,7 @@ pub(crate) fn may_be_partial(error: &JoinError) -> bool {
     )
 }
 
-/// Asks a controller about itself without signing on.
+/// Reads a domain controller's root DSE without binding.
 pub(crate) async fn root_of(
     spec: &SourceSpec,
     controller: &Controller,
@@ -286,7 +283,7 @@ async fn search(
         if found.is_ref() || found.is_intermediate() {
             continue;
         }
-        // Panics on what breaks the protocol; the caller is guarded.
+        // `construct` panics on malformed entries. The callers catch the panic.
         let found = SearchEntry::construct(found);
         let texts = found.attrs.into_iter().map(|(name, values)| {
             (name, values.into_iter().map(String::into_bytes).collect::<Vec<_>>())
@@ -325,7 +322,8 @@ fn interrupted(host: &str, cause: &str) -> JoinError {
     SourceError::Interrupted { host: host.to_owned(), cause: short(cause) }.into()
 }
 
-/// GeneralizedTime (RFC 4517 §3.3.13) as controllers write it, `20261124161137.0Z`, in seconds since 1970.
+/// Parses a GeneralizedTime (RFC 4517 §3.3.13), such as `20261124161137.0Z`, into seconds since the
+/// Unix epoch.
 pub(crate) fn generalized_time(text: &str) -> Option<i64> {
     i64::try_from(options::generalized_time(text)? / 1_000).ok()
 }

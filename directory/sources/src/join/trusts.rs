@@ -1,4 +1,4 @@
-//! Which other domains a domain trusts: their people come with sources of their own.
+//! Lists a domain's trust relationships. The users of a trusted domain need a source of their own.
 
 use ldap3::Scope;
 
@@ -11,10 +11,10 @@ const WITHIN_FOREST: i64 = 0x20;
 /// Values of trustDirection (MS-ADTS §6.1.6.7.12).
 const INBOUND: i64 = 1;
 const OUTBOUND: i64 = 2;
-/// Value of trustType (MS-ADTS §6.1.6.7.15) of a realm that is no domain of Windows.
+/// The trustType (MS-ADTS §6.1.6.7.15) of a Kerberos realm that is not a Windows domain.
 const REALM: i64 = 3;
 
-/// What the domain trusts and who trusts it, a line each.
+/// Returns a one-line description of each inbound and outbound trust.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -43,7 +43,7 @@ fn line(entry: &Entry) -> Option<String> {
         (true, true) => "both trust each other",
         (true, false) => "it is trusted, and does not trust this one",
         (false, true) => "it trusts this one, and is not trusted",
-        // switched off
+        // The trust is disabled.
         (false, false) => return None,
     };
     (!name.is_empty()).then(|| format!("{name}: {kind}, {way}"))

@@ -1,4 +1,5 @@
-//! A user's account that an administrator has made for this cluster's services, where it may not make one itself.
+//! A service account that an administrator has created because the cluster may not create a machine
+//! account.
 
 use ldap3::{Scope, ldap_escape};
 use posthouse_cluster::Timestamp;
@@ -8,22 +9,22 @@ use super::{
     Administrator, JoinError, KeytabWriter, Target, keys::user_salt, keys_of, session::Session,
 };
 
-/// An account as it sees itself.
+/// A user account, as read with its own credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UserAccount {
-    /// sAMAccountName.
+    /// The sAMAccountName.
     pub account: String,
-    /// userPrincipalName; empty if there is none.
+    /// The userPrincipalName, or an empty string.
     pub principal_name: String,
-    /// Version of its key.
+    /// The key version number.
     pub kvno: u32,
-    /// Its service principal names.
+    /// The account's SPNs.
     pub services: Vec<String>,
-    /// DNS name of the domain.
+    /// The DNS name of the domain.
     pub domain: String,
 }
 
-/// Signs on and reads the own account.
+/// Binds as the user and reads the user's own account.
 ///
 /// # Errors
 /// See [`JoinError`].
@@ -48,7 +49,7 @@ pub async fn user_account(target: &Target, user: &Administrator) -> Result<UserA
     })
 }
 
-/// Finds an account by the name that it signs on with.
+/// Returns a filter that finds an account by its login name.
 fn filter(name: &str, domain: &str) -> String {
     let plain = name.rsplit_once('\\').map_or(name, |(_, name)| name);
     let account = plain.split_once('@').map_or(plain, |(name, _)| name);
@@ -58,13 +59,14 @@ fn filter(name: &str, domain: &str) -> String {
 }
 
 impl UserAccount {
-    /// Its own Kerberos principal.
+    /// Returns the account's own Kerberos principal.
     pub fn principal(&self) -> String {
         format!("{}@{}", self.account, self.domain.to_uppercase())
     }
 
-    /// Keytabs for its services; one of them fits. The salt has the name that the account had when its password was set, by one of two
-    /// attributes: only a ticket tells which.
+    /// Returns one keytab for each possible salt. The salt contains the name that the account had
+    /// when its password was set, taken from one of two attributes, and only a ticket shows which
+    /// keytab is correct.
     pub fn keytabs(&self, password: &str, now: Timestamp) -> Vec<Zeroizing<Vec<u8>>> {
         let realm = self.domain.to_uppercase();
         let by_principal = self.principal_name.split('@').next().unwrap_or_default();

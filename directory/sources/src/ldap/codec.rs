@@ -1,4 +1,4 @@
-//! Entries → what Posthouse knows of them.
+//! Maps generic LDAP entries to [`MappedEntry`] values.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::SourceKind;
@@ -12,8 +12,9 @@ use crate::{
     reader::Keys,
 };
 
-/// The key of an entry: one that it is known by, else that of the first attribute that has a value. A server may give its old entries one
-/// more attribute of the kind, and may show each account others of them.
+/// Returns the key of an entry. A key that is already known takes precedence over the first key
+/// attribute with a value, because a server may add another key attribute to existing entries, and
+/// different bind accounts may see different ones.
 pub(super) fn key(entry: &Entry, options: &Options, known: &Keys) -> Option<Vec<u8>> {
     let all = codec::all(entry, options, Field::Key);
     let mut keys = all.into_iter().map(|text| key_bytes(SourceKind::Ldap, text)).peekable();
@@ -21,7 +22,7 @@ pub(super) fn key(entry: &Entry, options: &Options, known: &Keys) -> Option<Vec<
     keys.find(|key| known.contains(key)).or(first)
 }
 
-/// Maps an entry that was found as one of a class.
+/// Maps an entry that matched the filter of `class`.
 pub(super) fn map(
     entry: &Entry,
     class: Class,
@@ -90,7 +91,8 @@ fn user(entry: &Entry, options: &Options, name: &str) -> Users {
     }
 }
 
-/// A principal, or those within a value of authAuthority (`;Kerberosv5;GUID;anna@REALM;REALM;`).
+/// Parses a principal, or extracts the principals from an authAuthority value such as
+/// `;Kerberosv5;GUID;anna@REALM;REALM;`.
 fn principals_in(value: &str) -> Vec<String> {
     let parts = value.split(';').map(str::trim);
     let principal = |text: &&str| {

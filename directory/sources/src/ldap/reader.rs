@@ -1,4 +1,4 @@
-//! Reads a directory by what LDAP has in common.
+//! Reads a directory with standard LDAP operations only.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -18,40 +18,39 @@ use crate::{
     watermark::scope_of,
 };
 
-/// Entries of one page.
 const PAGE: i32 = 500;
-/// Entries of one page with photos.
 const PHOTO_PAGE: i32 = 50;
-/// New accounts whose groups are looked for by name; with more, all groups are read again.
+/// The maximum number of accounts named in one filter. If more accounts are new, all groups are
+/// read again instead of searching by member.
 const MAX_LOOKED_FOR: usize = 50;
-/// What is asked for again, in milliseconds: times have a resolution of one second, and a replica may get a change late.
+/// How far an incremental query reaches back before the watermark. Timestamps have a resolution of
+/// one second, and a replica may receive a change late.
 const OVERLAP: u64 = 300_000;
 /// Simple paged results (RFC 2696).
 const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 
-/// A signed-on connection, and what is known of the directory.
+/// A bound connection to an LDAP server, with the state of the current sync.
 pub(crate) struct Reader {
     pub(crate) link: Link,
     options: Options,
     user_filter: String,
     bases: Vec<String>,
-    /// The naming context of the directory.
     context: Option<String>,
     attributes: Vec<String>,
     paged: bool,
     scope: u64,
-    /// Newest modifyTimestamp that was seen, in milliseconds since 1970.
+    /// The newest modifyTimestamp seen, in milliseconds since the Unix epoch.
     newest: Option<u64>,
-    /// An entry without modifyTimestamp was seen.
+    /// Whether an entry without modifyTimestamp was seen.
     untimed: bool,
-    /// By what accounts are known here.
+    /// The keys of the accounts that are already mapped.
     pub(crate) known_by: Keys,
-    /// The last reading ended at another server.
+    /// Whether the previous sync ended on another server.
     pub(crate) has_changed: bool,
 }
 
 impl Reader {
-    /// Asks the controller where to search and what it can do.
+    /// Creates a reader, taking the default base and the supported controls from the root DSE.
     pub(crate) async fn open(
         link: Link,
         spec: &SourceSpec,
@@ -90,7 +89,8 @@ impl Reader {
         &self.bases
     }
 
-    /// The controller's name stands for its database: times are compared only with those of the same one.
+    /// Identifies the database by the server's name. Timestamps are compared only with those of the
+    /// same server.
     fn database(&self) -> Vec<u8> {
         self.link.controller.to_string().to_lowercase().into_bytes()
     }
@@ -113,17 +113,16 @@ impl Reader {
         }
     }
 
-    /// All accounts.
     pub(crate) async fn all(&mut self) -> Result<Entries, SourceError> {
         self.accounts(|filter| filter.to_owned()).await
     }
 
-    /// Accounts that changed after this time, and some that did before.
+    /// Reads the accounts that changed after `since`, including those in the overlap before it.
     pub(crate) async fn changed(&mut self, since: u64) -> Result<Entries, SourceError> {
         self.accounts(|filter| changed_since(filter, since)).await
     }
 
-    /// Groups that list one of these.
+    /// Reads the groups that list any of these members.
     pub(crate) async fn groups_of(
         &mut self,
         members: &[MemberName],
@@ -195,7 +194,7 @@ impl Reader {
         self.class_in(Scope::Subtree, class, narrow, seen, entries).await
     }
 
-    /// Reads one class. An entry belongs to the first class that finds it.
+    /// Reads the entries of one class. An entry belongs to the first class whose filter matches it.
     async fn class_in(
         &mut self,
         scope: Scope,
@@ -248,7 +247,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Visits all accounts, with their keys and names only.
+    /// Visits the key and DN of every account.
     pub(crate) async fn list(
         &mut self,
         visit: &mut (dyn FnMut(Listed) + Send),
@@ -278,7 +277,7 @@ impl Reader {
         self.link.search(search, page, &mut found).await
     }
 
-    /// These accounts, read by their names: few servers have an index of keys.
+    /// Reads the given accounts by DN, because few servers index the key attributes.
     pub(crate) async fn some(&mut self, wanted: &[Listed]) -> Result<Entries, SourceError> {
         let bases = std::mem::take(&mut self.bases);
         let mut entries = Entries::default();
@@ -300,7 +299,8 @@ impl Reader {
             let narrow = |filter: &str| filter.to_owned();
             match self.class_in(Scope::Base, row.class, &narrow, &mut seen, entries).await {
                 Ok(()) if seen.is_empty() => {}
-                // it was renamed or removed in this moment: the next list tells
+                // The entry may have just been renamed or deleted. The next key listing detects
+                // that.
                 Ok(()) | Err(SourceError::NoSuchBase(_)) => return Ok(()),
                 Err(error) => return Err(error),
             }
@@ -308,7 +308,6 @@ impl Reader {
         Ok(())
     }
 
-    /// Photos of these accounts.
     pub(crate) async fn photos_of(&mut self, wanted: &[Listed]) -> Result<Photos, SourceError> {
         let options = self.options.clone();
         let names = options.attributes(Field::Photo);
@@ -326,7 +325,7 @@ impl Reader {
         Ok(photos)
     }
 
-    /// Which of these keys the directory has.
+    /// Returns those of `keys` that exist in the directory.
     pub(crate) async fn known(&mut self, keys: &[&[u8]]) -> Result<HashSet<Vec<u8>>, SourceError> {
         let options = self.options.clone();
         let attributes = options.attributes(Field::Key);
@@ -351,7 +350,7 @@ impl Reader {
         Ok(known)
     }
 
-    /// A page of photos, base by base.
+    /// Reads the next page of photos, one search base after another.
     pub(crate) async fn photos(
         &mut self,
         since: Option<u64>,
@@ -400,7 +399,8 @@ impl Reader {
         Ok(photos)
     }
 
-    /// The first entry of a class that is named so: login name, address, name or distinguished name. For a preview.
+    /// Finds the first entry with this login name, address, name or DN, and its class. Previews use
+    /// this method.
     pub(crate) async fn find(&mut self, name: &str) -> Result<Option<(Entry, Class)>, SourceError> {
         let attributes = self.attributes.clone();
         let attributes: Vec<_> = attributes.iter().map(String::as_str).collect();
@@ -441,7 +441,6 @@ impl Reader {
         Ok(None)
     }
 
-    /// What the table makes of an entry.
     pub(crate) fn map(
         &self,
         entry: &Entry,
@@ -451,23 +450,24 @@ impl Reader {
     }
 }
 
-/// FreeIPA can show all users and groups once more below `cn=compat`, for old clients and without keys.
+/// Returns whether the entry is one of the keyless duplicates that FreeIPA can publish below
+/// `cn=compat` for legacy clients.
 fn is_copy(entry: &Entry, options: &Options, known: &Keys) -> bool {
     let dn = entry.dn.to_lowercase();
     dn.contains(",cn=compat,") && codec::key(entry, options, known).is_none()
 }
 
-/// The first photo of an entry that is small enough.
+/// Returns the entry's first photo that is within the size limit.
 fn photo(entry: &Entry, names: &[&str]) -> Option<Vec<u8>> {
     let fits = |photo: &&[u8]| !photo.is_empty() && photo.len() <= Person::MAX_PHOTO;
     let found = names.iter().find_map(|name| entry.bytes(&name.to_ascii_lowercase()).filter(fits));
     found.map(<[u8]>::to_vec)
 }
 
-/// A key as entries may have it.
+/// Returns the spellings in which a directory may store a key.
 fn key_texts(key: &[u8]) -> Vec<String> {
     let text = key_text(SourceKind::Ldap, key);
-    // compared case-exactly by Open Directory, which writes them in capitals
+    // Open Directory stores keys in upper case and compares them case-sensitively.
     vec![text.to_uppercase(), text]
 }
 
@@ -488,7 +488,7 @@ fn changed_since(filter: &str, since: u64) -> String {
     format!("(&(modifyTimestamp>={since}){filter})")
 }
 
-/// The naming context that holds a domain, or the first one.
+/// Returns the default naming context, else the first one that names a domain, else the first one.
 fn default_base(root: &Entry) -> Option<String> {
     let default = root.text("defaultnamingcontext");
     if !default.is_empty() {

@@ -1,4 +1,4 @@
-//! Controllers that DNS names, the near ones first, remembered for a while.
+//! Discovers domain controllers through DNS, orders them by site and caches the result.
 
 use std::{
     collections::HashMap,
@@ -13,27 +13,28 @@ use tokio::time::Instant;
 use super::{site, srv};
 use crate::SourceError;
 
-/// How long an answer is good. Then DNS is asked again; if it is away, the last one goes on.
+/// How long a DNS result is cached. If DNS is unavailable afterwards, the stale result stays in
+/// use.
 const KNOWN_FOR: Duration = Duration::from_secs(60);
-/// How long a controller that did not do is asked after all others.
+/// How long a failed server is tried only after all others.
 const PASSED_OVER_FOR: Duration = Duration::from_mins(10);
 
-/// Host names of controllers.
+/// The host names of a domain's controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Found {
-    /// Those at this node's site, then those of the next one.
+    /// The controllers at this node's site, followed by those at the next closest site.
     pub(super) near: Vec<String>,
-    /// All others.
+    /// All other controllers.
     pub(super) far: Vec<String>,
 }
 
-/// By domain, with the time of the answer.
+/// The results by domain, with the time of each lookup.
 type Known = HashMap<String, (Instant, Arc<Found>)>;
 
 static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
 static PASSED_OVER: LazyLock<Mutex<HashMap<String, Instant>>> = LazyLock::new(Mutex::default);
 
-/// The controllers of a domain.
+/// Returns the controllers of a domain, from the cache if possible.
 pub(super) async fn found(spec: &SourceSpec) -> Result<Arc<Found>, SourceError> {
     let domain = spec.directory_domain.trim_end_matches('.').to_lowercase();
     let known = KNOWN.lock().get(&domain).cloned();
@@ -63,10 +64,10 @@ async fn find(spec: &SourceSpec, domain: &str) -> Result<Found, String> {
         });
     }
     let mut near = Vec::new();
-    // one alone is near enough
+    // With a single controller, the site is irrelevant.
     if all.len() > 1 {
         for site in site::sites(spec, &all).await {
-            // a site without a controller has no such records (MS-ADTS §6.3.2.3)
+            // A site without a domain controller has no such records (MS-ADTS §6.3.2.3).
             let name = format!("_ldap._tcp.{site}._sites.dc._msdcs.{domain}");
             near.extend(srv::hosts(&name).await.unwrap_or_default().into_iter().filter(is_ours));
         }
@@ -87,7 +88,7 @@ fn arranged(near: Vec<String>, all: Vec<String>) -> Found {
     found
 }
 
-/// Remembers that a controller did not do: others are asked first for a while.
+/// Records that a server failed, so that others are preferred for `FAILURE_BACKOFF`.
 pub(super) fn pass_over(host: &str) {
     let mut all = PASSED_OVER.lock();
     all.retain(|_, at| at.elapsed() < PASSED_OVER_FOR);
@@ -95,7 +96,8 @@ pub(super) fn pass_over(host: &str) {
 }
 
 impl Found {
-    /// Near ones, others, and at the end those that did not do a while ago. `last`, which answered last, comes first of those that are as near.
+    /// Returns the near hosts, then the far hosts, then those that failed recently. `last`, the
+    /// host that responded most recently, comes first within its group.
     pub(super) fn in_order(&self, last: Option<&str>) -> Vec<String> {
         let passed_over = PASSED_OVER.lock();
         let is_bad = |host: &&String| {

@@ -1,32 +1,34 @@
-//! The LDAP ping (MS-ADTS §6.3.3): one datagram, by which a controller tells anybody at which site his address is. No IO here.
+//! Encodes and parses the LDAP ping (MS-ADTS §6.3.3), a single datagram by which a domain
+//! controller tells any client the site of the client's address. This module performs no I/O.
 
-/// Flags of the wanted answer (MS-ADTS §6.3.1.1): the newest form, with the site that is next to one's own.
+/// The NtVer flags (MS-ADTS §6.3.1.1), which request the extended response with the next closest
+/// site.
 const NT_VERSION: u32 = 0x02 | 0x04 | 0x10;
-/// Fixed fields behind the names of an answer: NtVersion, LmNtToken, Lm20Token.
+/// The length of the fixed fields after the names: NtVersion, LmNtToken and Lm20Token.
 const TAIL: usize = 8;
-/// Fixed fields before them: Opcode, Sbz, Flags, DomainGuid.
+/// The length of the fixed fields before the names: Opcode, Sbz, Flags and DomainGuid.
 const HEAD: usize = 24;
 /// LOGON_SAM_LOGON_RESPONSE_EX, LOGON_SAM_PAUSE_RESPONSE_EX and LOGON_SAM_USER_UNKNOWN_EX (MS-ADTS §6.3.1.3).
 const ANSWERS: std::ops::RangeInclusive<u16> = 23..=25;
-/// Longest name in bytes (RFC 1035 §2.3.4).
+/// The maximum length of a DNS name, in bytes (RFC 1035 §2.3.4).
 const MAX_NAME: usize = 255;
 
-/// What a controller says (MS-ADTS §6.3.1.9).
+/// A domain controller's response to the ping (MS-ADTS §6.3.1.9).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pong {
-    /// DNS name of the domain.
+    /// The DNS name of the domain.
     pub(crate) domain: String,
-    /// DNS name of the controller.
+    /// The DNS name of the domain controller.
     pub(crate) host: String,
-    /// Where the controller is.
+    /// The site of the domain controller.
     pub(crate) site: String,
-    /// Where who asked is; empty if no site has his address.
+    /// The site of the client. It is empty if no site contains the client's address.
     pub(crate) own_site: String,
-    /// The site that is nearest to that one; empty if it is not known.
+    /// The site closest to the client's site. It is empty if unknown.
     pub(crate) next_site: String,
 }
 
-/// The question for a domain.
+/// Encodes the ping request for a domain.
 pub(crate) fn question(domain: &str) -> Vec<u8> {
     let equals = |name: &str, value: &[u8]| {
         element(0xa3, &[element(0x04, &[name.as_bytes()]), element(0x04, &[value])])
@@ -35,19 +37,19 @@ pub(crate) fn question(domain: &str) -> Vec<u8> {
     let filter =
         element(0xa0, &[equals("DnsDomain", domain.as_bytes()), equals("NtVer", &version)]);
     let search: [&[u8]; 8] = [
-        &[0x04, 0],    // base: the rootDSE
-        &[0x0a, 1, 0], // nothing below it
-        &[0x0a, 1, 0], // aliases as they are
-        &[0x02, 1, 0], // no limit of entries
-        &[0x02, 1, 0], // nor of time
-        &[0x01, 1, 0], // with values
+        &[0x04, 0],    // baseObject: the root DSE
+        &[0x0a, 1, 0], // scope: baseObject
+        &[0x0a, 1, 0], // derefAliases: never
+        &[0x02, 1, 0], // sizeLimit: none
+        &[0x02, 1, 0], // timeLimit: none
+        &[0x01, 1, 0], // typesOnly: false
         &filter,
         &element(0x30, &[element(0x04, &[b"Netlogon"])]),
     ];
     element(0x30, &[&[0x02, 1, 1][..], &element(0x63, &search)])
 }
 
-/// An element of BER (RFC 4511 §5.1).
+/// Encodes a BER element (RFC 4511 §5.1).
 fn element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.as_ref().len()).sum();
     let mut out = vec![tag];
@@ -59,7 +61,7 @@ fn element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
     out
 }
 
-/// What a datagram says; `None` if it is no answer to the question.
+/// Parses a datagram. Returns `None` if it is not a ping response.
 pub(crate) fn answer(datagram: &[u8]) -> Option<Pong> {
     let (message, _) = part(datagram, 0x30)?;
     let (_, rest) = part(message, 0x02)?;
@@ -73,7 +75,7 @@ pub(crate) fn answer(datagram: &[u8]) -> Option<Pong> {
     pong(value)
 }
 
-/// The content of an element with this tag, and what follows it.
+/// Returns the contents of an element with this tag, and the remaining bytes.
 fn part(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     let (&[found, length], rest) = bytes.split_first_chunk::<2>()?;
     let (length, rest) = match length {
@@ -95,15 +97,15 @@ fn pong(value: &[u8]) -> Option<Pong> {
     let (_forest, domain, host) = (next()?, next()?, next()?);
     let (_netbios_domain, _computer, _user) = (next()?, next()?, next()?);
     let (site, own_site) = (next()?, next()?);
-    // older controllers do not know it
+    // Older domain controllers omit this field.
     let next_site = next().unwrap_or_default();
     ANSWERS.contains(&opcode).then_some(Pong { domain, host, site, own_site, next_site })
 }
 
-/// A name in the form of DNS, where a part may stand for what was said before (RFC 1035 §4.1.4).
+/// Parses a DNS name that may use message compression (RFC 1035 §4.1.4).
 fn name(bytes: &[u8], at: &mut usize) -> Option<String> {
     let mut name = String::new();
-    // Only what is before a pointer can be meant by it: that ends every circle.
+    // Each pointer must point before the previous starting position, which rules out loops.
     let (mut here, mut bound, mut end) = (*at, *at, None);
     loop {
         let length = *bytes.get(here)?;

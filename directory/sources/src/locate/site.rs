@@ -1,4 +1,5 @@
-//! At which site this node is: controllers know, and tell anybody who asks (MS-ADTS §6.3.3, §6.3.5).
+//! Determines this node's Active Directory site by pinging domain controllers, which requires no
+//! authentication (MS-ADTS §6.3.3, §6.3.5).
 
 use std::{
     collections::HashMap,
@@ -20,29 +21,27 @@ use super::{
     ping::{self, Pong},
 };
 
-/// Where controllers answer such questions (UDP).
+/// The UDP port of the LDAP ping.
 const PORT: u16 = 389;
-/// Controllers that are asked at the same time.
 const AT_ONCE: usize = 6;
-/// Longest wait for the first answer: it only makes the order better.
+/// The timeout for the first response. It is short, because the site only improves the order of the
+/// servers.
 const PATIENCE: Duration = Duration::from_millis(600);
-/// After this time the question is sent again, in case it was lost.
 const AGAIN: Duration = Duration::from_millis(250);
-/// How long an answer is good,
 const KNOWN_FOR: Duration = Duration::from_hours(1);
-/// and how long nobody is asked after none has answered.
+/// How long no ping is sent after all servers failed to respond.
 const UNKNOWN_FOR: Duration = Duration::from_mins(10);
-/// Longest datagram.
 const MAX_ANSWER: usize = 4_096;
-/// Longest name of a site (RFC 1035 §2.3.4: it is a label in DNS).
+/// The maximum length of a site name, which is a DNS label (RFC 1035 §2.3.4).
 const MAX_SITE: usize = 63;
 
-/// What was heard last, by domain, with the time of the answer.
+/// The most recent result by domain, with its time.
 type Known = HashMap<String, (Instant, Vec<String>)>;
 
 static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
 
-/// The sites of this node, the own one first, then the one next to it. Empty if no controller tells.
+/// Returns this node's site, followed by the next closest site. The list is empty if no domain
+/// controller reports them.
 pub(super) async fn sites(spec: &SourceSpec, hosts: &[String]) -> Vec<String> {
     let domain = spec.directory_domain.to_lowercase();
     if let Some((at, sites)) = KNOWN.lock().get(&domain) {
@@ -57,7 +56,7 @@ pub(super) async fn sites(spec: &SourceSpec, hosts: &[String]) -> Vec<String> {
     sites
 }
 
-/// Names that can stand in a query; what a datagram says is not to be trusted.
+/// Returns the site names that are safe to use in a DNS query. The datagram is untrusted.
 fn sites_of(pong: Pong) -> Vec<String> {
     let good = |name: &String| {
         (1..=MAX_SITE).contains(&name.len())
@@ -68,7 +67,7 @@ fn sites_of(pong: Pong) -> Vec<String> {
     sites
 }
 
-/// The first answer for that domain.
+/// Pings the hosts concurrently and returns the first response for this domain.
 async fn ask(domain: &str, hosts: &[String]) -> Option<Pong> {
     let mut asked = JoinSet::new();
     for host in hosts.iter().take(AT_ONCE).cloned() {
@@ -93,7 +92,7 @@ async fn ask_one(domain: &str, address: SocketAddr) -> Option<Pong> {
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
     let socket = UdpSocket::bind(any).await.ok()?;
-    // others cannot answer
+    // A connected socket ignores datagrams from other addresses.
     socket.connect(address).await.ok()?;
     let question = ping::question(domain);
     let mut datagram = vec![0; MAX_ANSWER];
@@ -128,7 +127,7 @@ mod tests {
         let address = server.local_addr().unwrap();
         let answers = tokio::spawn(async move {
             let mut bytes = [0; 512];
-            // the first question is lost
+            // Drop the first request.
             let _ = server.recv_from(&mut bytes).await.unwrap();
             let (length, from) = server.recv_from(&mut bytes).await.unwrap();
             assert_eq!(bytes[..length], ping::question("ad.example.test"));

@@ -1,14 +1,12 @@
-//! Records of type SRV, and the order in which they are tried (RFC 2782).
+//! Looks up SRV records and orders them as RFC 2782 specifies.
 
 use std::time::Duration;
 
 use hickory_resolver::{TokioResolver, proto::rr::RData};
 use tokio::time::timeout;
 
-/// Longest wait for DNS.
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A host that offers a service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Record {
     priority: u16,
@@ -20,7 +18,7 @@ pub(super) fn resolver() -> Result<TokioResolver, String> {
     TokioResolver::builder_tokio().and_then(|builder| builder.build()).map_err(|e| e.to_string())
 }
 
-/// Hosts of that name, in the order in which they are tried.
+/// Returns the targets of the SRV records for `name`, in the order in which they are tried.
 pub(super) async fn hosts(name: &str) -> Result<Vec<String>, String> {
     let answer = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))
         .await
@@ -37,7 +35,8 @@ pub(super) async fn hosts(name: &str) -> Result<Vec<String>, String> {
     Ok(in_order(records.collect(), |most| rand::random_range(0..=most)))
 }
 
-/// The lowest priority first; of the same, each is drawn by its weight. `random` gives a number up to the one that it is given.
+/// Orders records by ascending priority, and by weighted random selection within a priority.
+/// `random` returns a number from 0 up to and including its argument.
 fn in_order(mut records: Vec<Record>, mut random: impl FnMut(u32) -> u32) -> Vec<String> {
     records.sort();
     let mut hosts = Vec::with_capacity(records.len());

@@ -1,8 +1,8 @@
-//! The tables of fields and classes, with their defaults by kind of directory.
+//! The tables of mapped fields and entry classes, with their defaults for each kind of directory.
 
 use posthouse_directory::SourceKind;
 
-/// What is mapped from an attribute.
+/// A field that is mapped from directory attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs)]
 pub enum Field {
@@ -43,12 +43,12 @@ pub enum Field {
 }
 
 impl Field {
-    /// Whether it is a list of rules such as `attribute=value`, not of attributes.
+    /// Returns whether the field lists rules such as `attribute=value` rather than attributes.
     pub(crate) const fn is_rule(self) -> bool {
         matches!(self, Self::Disabled | Self::Resource | Self::Hidden | Self::Shared)
     }
 
-    /// Agreed level from which on it can be kept.
+    /// Returns the cluster level from which the field can be stored.
     pub(crate) const fn level(self) -> u32 {
         match self {
             Self::Fax | Self::HomePhone | Self::Resource => 6,
@@ -58,10 +58,10 @@ impl Field {
     }
 }
 
-/// Agreed level from which on there is a place for what a directory says of mail.
+/// The cluster level from which mail attributes can be stored.
 pub(crate) const MAIL_FACTS: u32 = 8;
 
-/// A class of entries that is searched for.
+/// A class of entries that has its own search filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs)]
 pub enum Class {
@@ -71,14 +71,12 @@ pub enum Class {
     Contacts,
 }
 
-/// A row of the table of fields.
+/// A row of the field table.
 #[derive(Clone, Copy, Debug)]
 pub struct FieldRow {
-    /// Which.
     pub field: Field,
-    /// Its name in options, API and pages.
+    /// The field's name in the options, the API and the web UI.
     pub name: &'static str,
-    /// What it is.
     pub description: &'static str,
     active_directory: &'static [&'static str],
     open_directory: &'static [&'static str],
@@ -86,7 +84,7 @@ pub struct FieldRow {
 }
 
 impl FieldRow {
-    /// The attributes that a kind of directory has for it.
+    /// Returns the default attributes for a kind of directory.
     pub const fn defaults(&self, kind: SourceKind) -> &'static [&'static str] {
         match kind {
             SourceKind::ActiveDirectory => self.active_directory,
@@ -95,7 +93,8 @@ impl FieldRow {
         }
     }
 
-    /// Whether the table may change it for this kind: the heart of an Active Directory is fixed.
+    /// Returns whether the administrator may override the field. The core fields of Active
+    /// Directory are fixed.
     pub const fn editable(&self, kind: SourceKind) -> bool {
         match kind {
             SourceKind::ActiveDirectory => !self.active_directory.is_empty(),
@@ -104,19 +103,18 @@ impl FieldRow {
     }
 }
 
-/// A row of the table of classes.
+/// A row of the class table.
 #[derive(Clone, Copy, Debug)]
 pub struct ClassRow {
-    /// Which.
     pub class: Class,
-    /// Its name in options, API and pages.
+    /// The class's name in the options, the API and the web UI.
     pub name: &'static str,
     open_directory: &'static str,
     ldap: &'static str,
 }
 
 impl ClassRow {
-    /// The filter of a kind of directory; empty where there is none.
+    /// Returns the default filter for a kind of directory, or an empty string if it has none.
     pub const fn default(&self, kind: SourceKind) -> &'static str {
         match kind {
             SourceKind::ActiveDirectory => "",
@@ -129,7 +127,7 @@ impl ClassRow {
 macro_rules! fields {
     ($($field:ident $name:literal $description:literal
         ad $ad:tt od $od:tt ldap $ldap:tt)*) => {
-        /// All fields, with the attributes that each kind of directory has for them.
+        /// All fields, with their default attributes for each kind of directory.
         pub const FIELDS: &[FieldRow] = &[$(FieldRow {
             field: Field::$field, name: $name, description: $description,
             active_directory: &$ad, open_directory: &$od, ldap: &$ldap,
@@ -221,7 +219,7 @@ fields! {
         ad ["msExchDelegateListLink"] od [] ldap []
 }
 
-/// All classes of entries and the filters that find them, in the order in which an entry belongs to one.
+/// All entry classes and their default filters. An entry belongs to the first class that matches.
 pub const CLASSES: &[ClassRow] = &[
     ClassRow {
         class: Class::Users,
@@ -261,7 +259,7 @@ pub(super) fn class(name: &str) -> Option<&'static ClassRow> {
     CLASSES.iter().find(|row| row.name == name)
 }
 
-/// The tables in Markdown, for the guide.
+/// Renders the tables as Markdown for the guide.
 pub fn mapping_markdown(kind: SourceKind) -> String {
     let mut out = String::from("| field | what it is | attributes |\n| --- | --- | --- |\n");
     let code = |text: &str| format!("`{}`", text.replace('|', "\\|"));

@@ -1,24 +1,23 @@
-//! Rules in the table: who is disabled or a resource, and how a time is written.
+//! Rules in the mapping table, which identify disabled accounts and resources, and time formats.
 
 use posthouse_cluster::Timestamp;
 
 use crate::ad::Entry;
 
-/// Seconds from 1601 (FILETIME, MS-DTYP §2.3.3) to 1970.
+/// The seconds from 1601 (FILETIME, MS-DTYP §2.3.3) to the Unix epoch.
 const EPOCH_1601: i64 = 11_644_473_600;
-/// Milliseconds of a day.
 const DAY: i64 = 86_400_000;
 
-/// What an entry must have for a field such as [`super::Field::Disabled`] to hold.
+/// A condition on an entry, used by fields such as [`super::Field::Disabled`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EntryRule<'a> {
-    /// Any value.
+    /// The attribute has a value.
     Present(&'a str),
-    /// This value, whatever the case.
+    /// A value equals this text, ignoring case.
     Is(&'a str, &'a str),
-    /// A value that holds this, whatever the case.
+    /// A value contains this text, ignoring case.
     Holds(&'a str, &'a str),
-    /// A number with one of these bits.
+    /// The numeric value has any of these bits set.
     Bits(&'a str, i64),
 }
 
@@ -63,18 +62,17 @@ impl<'a> EntryRule<'a> {
     }
 }
 
-/// How a time is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeForm {
-    /// 100 nanoseconds since 1601; 0 and the largest number mean never.
+    /// Intervals of 100 nanoseconds since 1601. Both 0 and the maximum value mean never.
     FileTime,
-    /// Days since 1970 (RFC 2307 shadowExpire); negative means never.
+    /// Days since the Unix epoch (RFC 2307 shadowExpire). A negative value means never.
     Days,
     /// GeneralizedTime (RFC 4517 §3.3.13).
     Time,
 }
 
-/// `attribute:form`; a plain attribute is a GeneralizedTime.
+/// Parses `attribute:format`. Without a format, the attribute is a GeneralizedTime.
 pub(crate) fn split_form(text: &str) -> Option<(&str, TimeForm)> {
     match text.split_once(':') {
         None => Some((text, TimeForm::Time)),
@@ -85,7 +83,8 @@ pub(crate) fn split_form(text: &str) -> Option<(&str, TimeForm)> {
     }
 }
 
-/// The earliest time of the rules; `None`: never.
+/// Returns the earliest expiry time among the listed attributes, or `None` if the account never
+/// expires.
 pub(crate) fn expiry(entry: &Entry, rules: &[&str]) -> Option<Timestamp> {
     rules
         .iter()
@@ -105,7 +104,7 @@ pub(crate) fn expiry(entry: &Entry, rules: &[&str]) -> Option<Timestamp> {
         .map(Timestamp)
 }
 
-/// accountExpires: 0 and the largest number mean never.
+/// Converts an accountExpires value. Both 0 and the maximum value mean never.
 fn file_time(value: i64) -> Option<u64> {
     if value == 0 || value == i64::MAX {
         return None;
@@ -114,7 +113,8 @@ fn file_time(value: i64) -> Option<u64> {
     Some(u64::try_from(milliseconds).unwrap_or_default())
 }
 
-/// Milliseconds since 1970 of a GeneralizedTime in UTC, such as `20261124160000Z` or `20261124160000.123456Z`.
+/// Parses a GeneralizedTime in UTC, such as `20261124160000Z` or `20261124160000.123456Z`, into
+/// milliseconds since the Unix epoch.
 pub(crate) fn generalized_time(text: &str) -> Option<u64> {
     let digits = text.trim().strip_suffix('Z')?.split(['.', ',']).next()?;
     if digits.len() != 14 || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -126,7 +126,7 @@ pub(crate) fn generalized_time(text: &str) -> Option<u64> {
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) || hour > 23 || minute > 59 {
         return None;
     }
-    // Days from the civil calendar: years begin in March, so that the leap day is the last one.
+    // This is the days-from-civil algorithm. Years start in March, so that the leap day comes last.
     let year = if month <= 2 { year - 1 } else { year };
     let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
@@ -135,7 +135,7 @@ pub(crate) fn generalized_time(text: &str) -> Option<u64> {
     u64::try_from(seconds.checked_mul(1_000)?).ok()
 }
 
-/// The other way, whole seconds.
+/// Formats milliseconds since the Unix epoch as a GeneralizedTime in whole seconds.
 pub(crate) fn to_generalized_time(milliseconds: u64) -> String {
     let seconds = i64::try_from(milliseconds / 1_000).unwrap_or_default();
     let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));

@@ -68,7 +68,7 @@ fn bad_tables_are_refused_with_the_reason() {
         let error = options.check(SourceKind::Ldap).unwrap_err().to_string();
         assert!(error.contains(says), "{error:?} does not say {says:?}");
     }
-    // no group is mapped: allowed
+    // An empty filter is valid and maps no groups.
     filters("groups", "").check(SourceKind::Ldap).unwrap();
 }
 
@@ -163,7 +163,7 @@ fn keys_are_written_as_the_directory_s_tools_do() {
     assert_eq!(key_text(SourceKind::Ldap, &key_bytes(SourceKind::Ldap, unique)), unique);
 }
 
-/// With `UPDATE_GUIDE` in the environment the tables are written.
+/// If `UPDATE_GUIDE` is set, this test rewrites the tables in the guide.
 #[test]
 fn the_guide_has_the_tables_of_the_code() {
     let guide = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide");

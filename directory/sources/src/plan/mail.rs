@@ -1,4 +1,4 @@
-//! What the directory says of an account's mail, with ids in place of names.
+//! Resolves the references in an entry's mail attributes to account ids.
 
 use std::collections::HashMap;
 
@@ -7,27 +7,26 @@ use posthouse_directory::{AccountId, Forward, ForwardTo, FromSource, Writers};
 use super::Members;
 use crate::mapped::{ForwardedTo, MailFacts, Mailbox, Member};
 
-/// What changes besides the account itself.
+/// The changes to an account's mail settings, which are stored separately from the account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MailChange {
-    /// Whose mail it is.
     pub account: AccountId,
-    /// What the directory says of it.
+    /// The mail attributes according to the source.
     pub said: FromSource,
-    /// Whether the address book shows the account; `None`: as it does now.
+    /// Whether the address book shows the account, or `None` to leave that unchanged.
     pub published: Option<bool>,
-    /// Largest message that a new user may send, in bytes.
+    /// The maximum size of a message that a new user may send, in bytes.
     pub largest_message: Option<u64>,
 }
 
-/// Finds accounts by the names that entries have for each other.
+/// Resolves references between entries to account ids.
 pub(super) struct Named<'a> {
     pub(super) ids: &'a HashMap<&'a [u8], AccountId>,
     pub(super) members: &'a Members<'a>,
 }
 
 impl Named<'_> {
-    /// What an entry says, and whether all whom it names are known here.
+    /// Returns the resolved attributes, and whether every reference could be resolved.
     pub(super) fn said(&self, facts: &MailFacts) -> (FromSource, bool) {
         let mut complete = true;
         let mut find = |members: &[Member]| -> Vec<AccountId> {
@@ -42,7 +41,7 @@ impl Named<'_> {
             only: facts.only.as_deref().map(&mut find),
             never: find(&facts.never),
         };
-        // of a person's mailbox the directory lists people whose right may have ended
+        // For a user's mailbox, the directory may list delegates whose access has been revoked.
         let delegates = match facts.mailbox {
             Mailbox::Shared => find(&facts.delegates),
             Mailbox::Own | Mailbox::Linked => Vec::new(),

@@ -1,7 +1,7 @@
 //! Decides which entry receives an address that several entries of a source list.
 //!
 //! The kind of address decides ([`AddressKind`]). The planner omits the address from the entries that lose, and records it in
-//! [`posthouse_directory::FromSource::outranked`] so that they are read again when the winner changes. The state machine decides
+//! [`posthouse_directory::SourceAttributes::outranked`] so that they are read again when the winner changes. The state machine decides
 //! all other conflicts: addresses of the same kind, login names, and conflicts with local accounts or other sources.
 
 use std::collections::{HashMap, HashSet};

@@ -73,10 +73,10 @@ fn group(number: u8, name: &str, members: &[u8]) -> MappedEntry {
     }
 }
 
-/// A plan with its accounts taken out.
+/// A plan with its accounts decoded.
 #[derive(Debug)]
 struct Outcome {
-    /// All that were read; those that do not change, as they are known.
+    /// All accounts that were read. Unchanged accounts have their known state.
     wanted: Vec<Account>,
     changed: BTreeSet<AccountId>,
     new: BTreeSet<AccountId>,
@@ -112,7 +112,7 @@ fn changes(entries: Vec<MappedEntry>) -> Reading {
     Reading { entries: entries.into_iter().collect(), ..Reading::default() }
 }
 
-/// What is known after these entries have been read.
+/// Returns the local state after a full sync of these entries.
 fn known(entries: Vec<MappedEntry>) -> Previous {
     let plan = run(&mapping(), &Previous::default(), &full(entries));
     Previous { accounts: plan.wanted.into_iter().map(packed).collect(), ..Previous::default() }
@@ -260,7 +260,7 @@ fn who_is_disabled_there_is_disabled_and_comes_back() {
 
 #[test]
 fn bad_news_is_not_believed_at_once() {
-    // (known, still there, removed recently, confirmed) → (disabled, asked)
+    // (known, remaining, removed recently, confirmed) → (disabled, withheld)
     for (known_count, left, recent, confirmed, disabled, asked) in [
         (100, 100, 0, false, 0, false),
         (100, 99, 0, false, 1, false),
@@ -275,7 +275,7 @@ fn bad_news_is_not_believed_at_once() {
         (4, 3, 0, false, 1, false),
         (4, 0, 0, false, 0, true),
         (1, 0, 0, false, 0, true),
-        // a few at a time count together
+        // Recent removals count towards the threshold.
         (100, 95, 6, false, 0, true),
         (100, 96, 6, false, 4, false),
     ] {
@@ -296,7 +296,7 @@ fn bad_news_is_not_believed_at_once() {
         let plan = run(&mapping, &previous, &full(many(left)));
         assert_eq!(plan.disables.len(), disabled, "{case}");
         assert_eq!(plan.withheld.is_some(), asked, "{case}");
-        // The same when only keys were listed.
+        // A key listing gives the same result.
         let present = many(left).into_iter().map(|e| e.key).collect();
         let listed = Reading { present: Some(present), ..Reading::default() };
         let plan = run(&mapping, &previous, &listed);
@@ -306,16 +306,16 @@ fn bad_news_is_not_believed_at_once() {
 
 #[test]
 fn more_removals_are_believed_if_each_is_proven() {
-    // (known, missing, proven, removed recently) → (disabled, asked about, worth a look)
+    // (known, missing, verified, removed recently) → (disabled, withheld, to verify)
     for (all, missing, proven, recent, disabled, asked, look) in [
         (50, 6, 0, 0, 0, 6, 6),
         (50, 6, 6, 0, 6, 0, 0),
         (50, 1, 0, 8, 0, 1, 1),
         (50, 1, 1, 8, 1, 0, 0),
-        // those that another controller still has wait
+        // Accounts that another controller still has are withheld.
         (50, 12, 4, 0, 4, 8, 8),
         (50, 12, 7, 0, 12, 0, 0),
-        // too many to be believed whatever is said
+        // These are too many removals, even if all are verified.
         (50, 13, 13, 0, 0, 13, 0),
         (20, 6, 6, 0, 0, 6, 0),
         (4, 4, 4, 0, 0, 4, 0),
@@ -527,7 +527,7 @@ fn changes_of_the_chosen_arrive_without_reading_everything() {
     };
     let disabled = |number, name| change(user(number, name), |user| user.disabled = true);
     let mut reading = changes(vec![disabled(1, "anna"), disabled(3, "carla"), user(4, "dora")]);
-    // ben is gone, and the group is there
+    // Ben was deleted, and the group still exists.
     reading.present = Some([1, 3, 4, 10].map(key).into());
     let plan = run(&mapping, &previous, &reading);
     let states: Vec<_> = plan.wanted.iter().map(|a| (a.name.as_str(), &a.state)).collect();
@@ -634,7 +634,8 @@ fn who_is_hidden_there_is_hidden_here_until_the_directory_says_otherwise() {
     let turned = plan_of(&known, true);
     assert_eq!(turned.mail[0].published, Some(false));
     known.said = [(id, turned.mail[0].said.clone())].into();
-    // somebody shows him here all the same: the directory has said nothing new
+    // The account is still published locally, but the attribute has not changed, so the plan leaves
+    // it alone.
     assert!(plan_of(&known, true).mail.is_empty());
     let back = plan_of(&known, false);
     assert_eq!((back.mail[0].said.clone(), back.mail[0].published), (FromSource::default(), None));
@@ -721,7 +722,7 @@ fn who_shows_only_another_kind_of_key_is_still_the_same() {
     let after = run(&of_ldap(), &previous, &people(&|n| vec![text(n)]));
     assert!(after.new.is_empty() && after.disables.is_empty() && after.withheld.is_none());
     assert_eq!(after.changed.len(), 20);
-    // a key of the same kind that differs: somebody else
+    // A different key of the same kind identifies a different person.
     let other = run(&of_ldap(), &previous, &people(&|n| vec![text(n), key(n + 100)]));
     assert!(other.withheld.is_some() && other.changed.is_empty(), "{other:?}");
 }

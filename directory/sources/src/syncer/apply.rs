@@ -1,4 +1,4 @@
-//! Proposes what a reading brought, in batches.
+//! Proposes the changes of a sync to the directory in batches.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,24 +13,26 @@ use crate::{
     reader::{Cursor, Listed, Reader},
 };
 
-/// Bytes of one batch, roughly.
+/// The approximate size of one batch.
 const BATCH_BYTES: usize = 1 << 20;
-/// Accounts of one batch; well below [`SyncBatch::MAX_ACCOUNTS`], so that other changes come in between.
+/// The number of accounts per batch. It is well below [`SyncBatch::MAX_ACCOUNTS`], so that other
+/// changes can be interleaved.
 const BATCH_ACCOUNTS: usize = 500;
 
-/// Accounts with collisions whose photos are brought up to date at once; those of others follow when the collision is gone and the
-/// source is read whole.
+/// The maximum number of accounts with collisions whose photos are updated immediately. The others
+/// are updated by a full sync after the collision is resolved.
 const MAX_DEGRADED: usize = 1_000;
 
 pub(super) struct Proposer<'a> {
     directory: &'a Directory,
     spec: &'a SourceSpec,
     upserts: Vec<Account>,
-    /// What belongs to these accounts, or to others, besides.
+    /// Further changes to these or other accounts that are committed with the batch.
     besides: Vec<Change>,
     disables: Vec<(AccountId, String)>,
     bytes: usize,
-    /// Accounts that could not have all that the source says, as it says it: [`MAX_DEGRADED`] of them.
+    /// The desired state of up to [`MAX_COLLIDED`] accounts that could not be applied in full
+    /// because of a collision.
     degraded: HashMap<AccountId, Account>,
 }
 
@@ -41,7 +43,8 @@ impl<'a> Proposer<'a> {
         Self { directory, spec, upserts, besides, disables, bytes: 0, degraded }
     }
 
-    /// An account, with what the directory says of its mail: a list for a few is never open to all.
+    /// Queues an account in the same batch as its mail attributes, so that a restricted group is
+    /// never briefly open to all senders.
     pub(super) async fn upsert(
         &mut self,
         account: Account,
@@ -55,7 +58,7 @@ impl<'a> Proposer<'a> {
         }
     }
 
-    /// What the directory says of an account's mail.
+    /// Queues the changes to an account's mail attributes.
     pub(super) async fn mail(&mut self, mail: MailChange) -> Result<(), SourceError> {
         let account = mail.account;
         if self.directory.from_source(account) != mail.said {
@@ -97,13 +100,14 @@ impl<'a> Proposer<'a> {
         self.send(None, None).await
     }
 
-    /// The last batch: only now is the reading done.
+    /// Sends the last batch with the watermark, which completes the sync.
     pub(super) async fn finish(
         mut self,
         watermark: Option<Vec<u8>>,
         problem: String,
     ) -> Result<(), SourceError> {
-        // Without one the stored one must go, or the next reading would go on from there; nothing stored stays nothing.
+        // Without a new watermark, the stored one must be cleared, or the next sync would resume
+        // from it. If none is stored, nothing needs to be written.
         let watermark = watermark.or_else(|| self.spec.watermark.as_ref().map(|_| Vec::new()));
         let news = watermark.is_some() && watermark != self.spec.watermark;
         if news || problem != self.spec.problem || !self.upserts.is_empty() {
@@ -141,8 +145,8 @@ impl<'a> Proposer<'a> {
         Ok(())
     }
 
-    /// Brings the photos of these accounts up to date: those that differ, and those that are gone. They changed since then, or were read
-    /// though they did not.
+    /// Updates and removes the photos of the `mapped` accounts. These accounts either changed after
+    /// `since` or are listed in `refetched`.
     pub(super) async fn photos(
         &mut self,
         reader: &mut Reader,
@@ -159,7 +163,8 @@ impl<'a> Proposer<'a> {
             .await
             .map_err(|e| SourceError::NotWritten(e.to_string()))?;
         gone.retain(|id| mapped.contains(id));
-        // what such an account lacks is not known any more: its photo comes with the next whole reading
+        // The desired state of these collided accounts is not available, so their photos wait for
+        // the next full sync.
         let incomplete: HashSet<AccountId> = self
             .directory
             .collisions()
@@ -201,7 +206,8 @@ impl<'a> Proposer<'a> {
         photo.map_err(|e| SourceError::NotWritten(e.to_string()))
     }
 
-    /// The account as the source wants it; an empty photo removes the present one.
+    /// Returns the desired state of the account with this photo. An empty photo removes the stored
+    /// one.
     fn with_photo(&self, account: &Account, photo: Vec<u8>) -> Account {
         let mut account = self.degraded.get(&account.id).unwrap_or(account).clone();
         match &mut account.kind {
@@ -217,7 +223,7 @@ fn has_photo(account: &Account) -> bool {
     matches!(account.kind, Kind::User(_) | Kind::Contact(_))
 }
 
-/// Roughly the bytes of an account in the log.
+/// Estimates the size of an account in the Raft log, in bytes.
 fn size_of(account: &Account) -> usize {
     let all = |texts: &[String]| texts.iter().map(|text| text.len() + 2).sum::<usize>();
     let person = |person: &Person| {

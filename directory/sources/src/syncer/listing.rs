@@ -1,5 +1,6 @@
-//! The list of all accounts, compared with those that are known here. Who begins to match a filter, whose branch was renamed and who came
-//! back has not changed in the directory: only the list tells.
+//! Lists the keys of all accounts and compares them with the known accounts. An entry does not
+//! change when it starts to match the filter, when its parent is renamed or when it reappears, so
+//! only the listing detects these cases.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -15,16 +16,17 @@ use crate::{
     reader::{Keys, Listed, Reader},
 };
 
-/// What the list told.
+/// The result of a key listing.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// Keys of all who are there.
+    /// The keys of all existing entries.
     pub(super) present: Keys,
-    /// Accounts to read though they have not changed.
+    /// The entries that must be read although they have not changed.
     pub(super) unread: Vec<Listed>,
 }
 
-/// Entries that were read because of the list and are no accounts here all the same. They are not read again before everything is.
+/// The entries that were fetched because of a listing but did not become accounts. They are not
+/// fetched again until the next full sync.
 #[derive(Default)]
 pub(super) struct Passed(HashSet<u64>);
 
@@ -40,7 +42,6 @@ impl Passed {
     }
 }
 
-/// What is known here of an account.
 struct Known<'a> {
     dn: &'a str,
     gone: bool,
@@ -58,12 +59,12 @@ fn known(account: &PersonEntry) -> Option<(&[u8], Known<'_>)> {
     }
 }
 
-/// Keys of these accounts.
 pub(super) fn keys(accounts: &[PersonEntry]) -> Keys {
     known_by_key(accounts).into_keys().map(<[u8]>::to_vec).collect()
 }
 
-/// Lists all accounts. `choosing`: who is mapped is decided one by one, and only of those who are the names matter.
+/// Lists all accounts. If `selective` is set, accounts are selected individually, and only the DNs
+/// of those already mapped are compared.
 pub(super) async fn list(
     reader: &mut Reader,
     accounts: &[PersonEntry],
@@ -72,7 +73,7 @@ pub(super) async fn list(
 ) -> Result<Listing, SourceError> {
     let known = known_by_key(accounts);
     let mut listing = Listing::default();
-    // of two entries with one key, the one that is known by it
+    // If two entries share a key, the one at the known DN takes precedence.
     let mut in_place: HashSet<&[u8]> = HashSet::new();
     let mut visit = |one: Listed| {
         let is_news = match known.get_key_value(one.key.as_slice()) {
@@ -93,13 +94,13 @@ pub(super) async fn list(
     Ok(listing)
 }
 
-/// Whether two distinguished names are one, however they are written.
+/// Returns whether two DNs are equal after normalisation.
 fn is_same(a: &str, b: &str) -> bool {
     a == b || dn::normal(a).is_some_and(|a| dn::normal(b).is_some_and(|b| a == b))
 }
 
 impl Inner {
-    /// Remembers who of those that were read because of the list is no account all the same.
+    /// Records the entries that were fetched because of a listing but did not become accounts.
     pub(super) fn pass(&self, source: SourceId, read: &[Listed], passed: &mut Passed) {
         if read.is_empty() {
             return;

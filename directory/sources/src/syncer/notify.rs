@@ -1,5 +1,5 @@
-//! Reads a source as soon as its directory says that something changed. Without that, or while it does not work, readings come at
-//! their interval.
+//! Triggers a sync as soon as the directory sends a change notification. If notifications are
+//! unavailable, syncs run at their regular interval.
 
 use std::{
     sync::{Arc, Weak, atomic::Ordering},
@@ -12,20 +12,21 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Inner, READING_SHARE, Slot, without_progress};
 use crate::{SourceError, ad::Changes};
 
-/// Pause after a notification was not to be had.
+/// The delay after a subscription has failed.
 const RETRY: Duration = Duration::from_secs(60);
-/// How often it is looked whether this node still leads and the source is as it was.
+/// How often the listener checks that this node is still the leader and that the source is
+/// unchanged.
 const LOOK: Duration = Duration::from_secs(2);
-/// Changes that come so soon after each other are read together.
+/// Notifications that arrive within this time of each other trigger a single sync.
 const SETTLE: Duration = Duration::from_millis(200);
-/// Shortest pause between two readings.
 const SHORTEST: Duration = Duration::from_millis(500);
-/// Longest one, when notifications turn out to concern nobody who is mapped.
+/// The maximum delay between syncs, reached when notifications concern no mapped account.
 const LONGEST: Duration = Duration::from_secs(30);
-/// A connection is not used longer: one whose other end vanished would be silent for ever.
+/// The connection is replaced after this time, because a dead peer would otherwise go unnoticed
+/// indefinitely.
 const LIFETIME: Duration = Duration::from_secs(600);
 
-/// Starts to listen for a source, once.
+/// Spawns the listener for a source, unless it is already running.
 pub(super) fn start(inner: &Arc<Inner>, spec: &SourceSpec) {
     let slot = inner.slot(spec.id);
     if spec.kind == SourceKind::ActiveDirectory && !slot.listening.swap(true, Ordering::AcqRel) {
@@ -37,21 +38,22 @@ pub(super) fn start(inner: &Arc<Inner>, spec: &SourceSpec) {
     }
 }
 
-/// Ends when this node no longer leads, or when the source is no longer read.
+/// Runs until this node loses leadership or the source is disabled or removed.
 async fn run(inner: Weak<Inner>, id: SourceId, slot: &Slot) {
     loop {
         let Some(spec) = current(&inner, id) else { return };
         let success = slot.status.lock().last_success;
         let Err(error) = listen(&inner, &spec, slot).await else { continue };
         tracing::debug!(target: "debug", source = spec.name, %error, "no change notification; reading at intervals");
-        // A refused password that is tried again and again locks the account: not before a reading has worked with it.
+        // Retrying a rejected password would lock the account, so wait until a sync has succeeded
+        // with it.
         let refused = matches!(error, SourceError::WrongPassword | SourceError::AccountRefused(_));
         let again = Instant::now() + RETRY;
         while refused || Instant::now() < again {
             sleep(LOOK).await;
             match current(&inner, id) {
                 None => return,
-                // a corrected password is tried at once
+                // A corrected password is tried immediately.
                 Some(now) if !same(&now, &spec) => break,
                 Some(_) if refused && slot.status.lock().last_success != success => break,
                 Some(_) => {}
@@ -60,7 +62,7 @@ async fn run(inner: Weak<Inner>, id: SourceId, slot: &Slot) {
     }
 }
 
-/// The source, while this node should read it.
+/// Returns the source's configuration if this node should synchronise it.
 fn current(inner: &Weak<Inner>, id: SourceId) -> Option<Arc<SourceSpec>> {
     let inner = inner.upgrade()?;
     inner.spec(id).filter(|spec| spec.enabled && inner.leads())
@@ -70,7 +72,8 @@ fn same(a: &SourceSpec, b: &SourceSpec) -> bool {
     without_progress(a) == without_progress(b)
 }
 
-/// Listens on one connection and reads when something changed. `Ok`: it is time for another connection.
+/// Listens on one connection and runs a sync after each change. Returns `Ok` when the connection
+/// should be replaced.
 async fn listen(inner: &Weak<Inner>, spec: &SourceSpec, slot: &Slot) -> Result<(), SourceError> {
     let mut changes = {
         let Some(inner) = inner.upgrade() else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! One reading: what to ask, what to make of it.
+//! One sync cycle: decides how much to read, reads it, then plans and proposes the changes.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -19,14 +19,14 @@ use crate::{
     reader::{Entries, Listed, MemberName, Reader, Start},
 };
 
-/// After this time everything is read again, in case a change was missed.
+/// The interval of full syncs, which catch any missed change.
 const FULL_EVERY: Duration = Duration::from_hours(24);
-/// Most entries that are read one by one because the list of all tells of them; with more, everything is read.
+/// The maximum number of entries that are fetched individually after a key listing. With more, a
+/// full sync runs instead.
 const MAX_UNREAD: usize = 1_000;
-/// Most warnings that are kept.
 const MAX_WARNINGS: usize = 100;
 
-/// How much is read.
+/// How much of the source a sync reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Extent {
     Full,
@@ -35,7 +35,8 @@ enum Extent {
 }
 
 impl Inner {
-    /// Reads and proposes. Nothing is proposed before all of it has been read.
+    /// Reads the source and proposes the changes. No account change is proposed until all entries
+    /// have been read.
     pub(super) async fn read(
         self: &Arc<Self>,
         spec: &SourceSpec,
@@ -54,7 +55,7 @@ impl Inner {
             ..SourceStatus::default()
         };
         let start = reader.start(spec.watermark.as_deref()).await?;
-        // what a controller did not know that lagged behind another is seen when all is read
+        // Once a lagging server has caught up, a full sync picks up the changes that it lacked.
         let caught_up = memory.another_since.is_some_and(|since| since.elapsed() >= REPLICATION);
         let extent = match caught_up {
             true => Extent::Full,
@@ -89,7 +90,8 @@ impl Inner {
                 plan = self.plan(&mapping, spec, &reading);
             }
         }
-        // A rival may have rivals of its own for its other addresses. Each account is requested once, so the loop ends.
+        // A competitor may have competitors of its own for its other addresses. Each account is
+        // requested once, so the loop ends.
         let mut requested = HashSet::new();
         loop {
             let mut rivals = std::mem::take(&mut plan.rivals);
@@ -104,7 +106,8 @@ impl Inner {
         warnings.extend(reader.elsewhere());
         warnings.append(&mut plan.warnings);
         warnings.truncate(MAX_WARNINGS);
-        // Changes do not tell who is no longer chosen: that question stays until everything is read.
+        // An incremental sync cannot tell which accounts are no longer selected, so withheld
+        // removals remain until the next full sync.
         let asked = memory.withheld.is_some() || memory.removals_confirmed;
         let open = memory.withheld.filter(|_| !status.full && options.needs_everything());
         memory.withheld = plan.withheld.or(open);
@@ -118,7 +121,8 @@ impl Inner {
         }
         status.warnings.append(&mut warnings);
         let unread = std::mem::take(&mut reading.unread);
-        // Of a large directory this is as much as the accounts themselves.
+        // Free these early: for a large directory they use as much memory as the accounts
+        // themselves.
         drop((reading, mapping));
         let incomplete = std::mem::take(&mut plan.incomplete);
         let came = !plan.new.is_empty();
@@ -133,11 +137,12 @@ impl Inner {
             memory.owes_whole = false;
             memory.another_since.take_if(|since| since.elapsed() >= REPLICATION);
         }
-        // Only now: what was not written has to be found again.
+        // This flag is cleared only after the write, because unwritten changes must be detected
+        // again.
         memory.owes_listing =
             matches!(extent, Extent::Since { listing: false, .. }) || memory.has_to_read();
         if asked && memory.withheld.is_none() {
-            // those who were held back with the missing ones may come
+            // The new accounts that were withheld together with the removals can now be created.
             memory.passed.forget();
             memory.owes_listing = true;
         }
@@ -215,7 +220,7 @@ impl Inner {
         }
     }
 
-    /// Accounts that groups may list though the groups did not change: those that are new, or have another name now.
+    /// Returns the new and renamed accounts. Unchanged groups may already list them as members.
     fn new_names(&self, mapping: &Mapping, plan: &Plan) -> Vec<MemberName> {
         let renamed = |account: &Account| {
             mapping.netbios.is_empty()
@@ -253,7 +258,8 @@ impl Inner {
 }
 
 impl Memory {
-    /// Remembers whose mail names people who are not here, and whether somebody has come since who may be one of them.
+    /// Records the accounts with unresolved mail references. When new accounts have appeared, the
+    /// previously recorded ones are queued to be read again.
     fn remember_incomplete(
         &mut self,
         keys: Vec<Vec<u8>>,
@@ -278,7 +284,7 @@ impl Memory {
         !self.to_read.is_empty()
     }
 
-    /// Accounts to read once more, because those whom their mail names may have come.
+    /// Returns the accounts to read again because their mail references may now resolve.
     fn again(&mut self, known: &[PersonEntry]) -> Vec<Listed> {
         if self.to_read.is_empty() {
             return Vec::new();
@@ -296,7 +302,8 @@ impl Memory {
         all.take(MAX_UNREAD / 2).collect()
     }
 
-    /// How much has to be read. `choosing`: only reading everything tells who is mapped.
+    /// Decides how much to read. If `selective` is set, only a full sync determines which accounts
+    /// are mapped.
     fn extent(&mut self, start: Start, choosing: bool) -> Extent {
         let (mark, unchanged) = match start {
             Start::Anew => return Extent::Full,
@@ -343,7 +350,7 @@ async fn gather(
             let started = Instant::now();
             let mut listing = listing::list(reader, known, &memory.passed, choosing).await?;
             memory.listing_took = started.elapsed();
-            // the changes have brought most of those who are new
+            // The incremental query has already returned most of the new entries.
             let came: HashSet<Vec<u8>> = entries.mapped.iter().map(|entry| entry.key).collect();
             listing.unread.retain(|one| !came.contains(&one.key));
             listing.unread.extend(memory.again(known));
@@ -377,7 +384,7 @@ async fn gather(
 fn merge(reading: &mut Reading, more: Entries) {
     let have: HashSet<Vec<u8>> = reading.entries.iter().map(|entry| entry.key).collect();
     for entry in more.mapped.drain().filter(|entry| !have.contains(&entry.key)) {
-        // one that is too large to be packed never got so far
+        // This cannot fail, because the entry has already been packed once.
         let _ = reading.entries.push(&entry);
     }
 }
@@ -397,7 +404,8 @@ mod tests {
     const OFTEN: Extent = Extent::Since { mark: 7, listing: false };
     const LISTED: Extent = Extent::Since { mark: 7, listing: true };
 
-    /// A source that was read completely `ago` seconds before, which took `took` seconds.
+    /// Returns the state after a full sync that ended `ago` seconds ago and took `duration`
+    /// seconds.
     fn read(ago: u64, took: u64) -> Memory {
         let then = Instant::now().checked_sub(Duration::from_secs(ago));
         let full_took = Duration::from_secs(took);

@@ -1,4 +1,5 @@
-//! Before many accounts are disabled, each is looked for by its key: at another controller, where there is one.
+//! Verifies removals before many accounts are disabled. Each account is looked up by its key, on
+//! another server if there is one.
 
 use std::collections::HashSet;
 
@@ -7,14 +8,16 @@ use posthouse_directory::{OriginView, PersonEntry, SourceSpec, StateView};
 use super::Inner;
 use crate::{SourceError, options::Options, reader::Reader};
 
-/// Most accounts that are looked for; of more the administrator is asked.
+/// The maximum number of accounts to verify. More removals need the administrator's confirmation.
 const MAX_SOUGHT: usize = 1_000;
-/// Accounts that are looked for beside them: who does not find those is not believed either.
+/// The number of existing accounts that are looked up as a control. A server that does not find
+/// them all is not trusted.
 const SAMPLE: usize = 50;
 
 impl Inner {
-    /// Which of these accounts are gone beyond doubt. Neither base nor filter counts: a wrong one makes nobody leave. A controller that has
-    /// lost a part of its data, or may not show it, lacks some of the others, too.
+    /// Returns the `missing` accounts that have certainly been deleted. The lookup ignores the
+    /// search base and the filter, so a mistake in either removes nobody. A server that has lost
+    /// data, or may not show it, also fails on the control sample.
     pub(super) async fn gone(
         &self,
         spec: &SourceSpec,
@@ -30,7 +33,8 @@ impl Inner {
         let sought: Vec<&[u8]> = missing.iter().chain(&others).map(Vec::as_slice).collect();
         let found = match Reader::open_another(spec, options, password, reader).await {
             Ok(Some(mut another)) => another.known(&sought).await,
-            // The same database as before, only some entries are no longer there.
+            // This is the same database as in the previous sync, so it can verify the deletions
+            // itself.
             Ok(None) | Err(_) if reader.goes_on() => reader.known(&sought).await,
             Ok(None) => return HashSet::new(),
             Err(error) => Err(error),
@@ -38,7 +42,7 @@ impl Inner {
         judged(found, missing, &others, &spec.name)
     }
 
-    /// Keys of accounts that are there, from all parts of the list.
+    /// Returns the keys of existing accounts, sampled evenly from the whole list.
     fn some_others(&self, spec: &SourceSpec, missing: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let missing: HashSet<&[u8]> = missing.iter().map(Vec::as_slice).collect();
         let accounts = self.directory.accounts_of(spec.id);

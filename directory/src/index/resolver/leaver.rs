@@ -1,8 +1,9 @@
-//! Mail for those who left, kept, forwarded or refused, and for those whose directory forwards it.
+//! Routes mail for leavers, which is kept, forwarded or rejected, and for users whose source
+//! forwards their mail.
 //!
-//! A forward is followed as an alias would be, so that it may lead to somebody who has left too. Whoever comes up again on
-//! the way that his own forward began keeps the mail, and so does everybody whose forward leads to nobody: no mail is
-//! lost, and none goes in a circle.
+//! A forward is expanded like an alias, so it can lead to another leaver. If a forward loops or
+//! yields no target, the forwarding user's mailbox keeps the mail. Mail is therefore never lost and
+//! never loops.
 
 use posthouse_cluster::Timestamp;
 use uuid::Uuid;
@@ -16,30 +17,32 @@ use crate::{
     name,
 };
 
-/// Most forwards in a row.
+/// The maximum number of consecutive forwards.
 const MAX_FORWARDS: usize = 8;
 
 impl Index {
-    /// What holds for the leavers of a domain.
+    /// Returns the leaver policy of a domain.
     pub(crate) fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
         let text = self.document(Space::LeaverPolicy, domain.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// Whether mail that was accepted for a mailbox stays there, though new mail for its owner would go elsewhere.
+    /// Returns whether mail already accepted for a mailbox stays there even though new mail for its
+    /// owner would be redirected.
     pub(crate) fn is_settled(&self, account: AccountId, now: Timestamp) -> bool {
         let forwards = self.said(account).is_some_and(|said| said.forward.is_some());
         forwards || self.view(account).is_some_and(|account| account.has_left(now))
     }
 
-    /// What a user has of his own, whatever the domain says.
+    /// Returns the user's override of the domain's leaver policy.
     pub(crate) fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
         let text = self.document(Space::LeaverPolicy, account.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok())
     }
 
-    /// Where mail goes that was accepted for the mailbox of the user with this address: aliases were followed then, and
-    /// the policy too if it is `settled`. Nowhere if there is no such user any more.
+    /// Resolves mail that was accepted for the mailbox of the user with this address. Aliases were
+    /// expanded on acceptance, and the leaver policy was applied too if `policy_applied` is set.
+    /// There are no targets if the user has been removed.
     pub(crate) fn resolve_user(
         &self,
         address: &str,
@@ -68,7 +71,7 @@ impl Index {
 }
 
 impl Walk<'_> {
-    /// Mail for a user; false once there are too many targets.
+    /// Routes mail for a user. Returns false once the target limit is exceeded.
     pub(super) fn user(&mut self, account: &AccountView<'_>) -> bool {
         let index = self.index;
         let there = index.said(account.id).and_then(|said| said.forward.as_ref());
@@ -80,7 +83,8 @@ impl Walk<'_> {
         }
         let policy = index.leaver_policy(account.domain);
         let mail = match (index.leaver_mail(account.id), there) {
-            // unless the domain wants something else
+            // The source's forward applies to a leaver unless the domain's policy specifies another
+            // action.
             (None, Some(forward)) if policy.mail == LeaverMail::Keep => {
                 return self.forward(account, "has left", forward, policy.outside);
             }
@@ -111,7 +115,7 @@ impl Walk<'_> {
             self.arrived += 1;
             return true;
         }
-        // a circle
+        // The forwards form a loop.
         if !self.leavers.insert(account.id) {
             return true;
         }

@@ -1,4 +1,4 @@
-//! Where the mail of those who left goes.
+//! Tests of mail routing for leavers.
 
 use posthouse_cluster::Timestamp;
 
@@ -19,7 +19,8 @@ fn policy(lab: &mut Lab, mail: LeaverMail, outside: bool) {
     lab.ok(LeaverPolicy::set(DOMAIN, Some(&LeaverPolicy { mail, outside })));
 }
 
-/// Ben is here, anna, carl, dora and emil have left; in `team` are all but emil.
+/// Creates the active user Ben and the leavers Anna, Carl, Dora and Emil. The group `team` contains
+/// everyone except Emil.
 fn lab() -> Lab {
     let mut lab = Lab::new();
     lab.put(user(10, "ben", &[]));
@@ -38,7 +39,7 @@ fn lab() -> Lab {
 fn mail_of_leavers_goes_where_the_policy_says() {
     type Own<'a> = &'a [(u128, LeaverMail)];
     let keep = || LeaverMail::Keep;
-    // of the domain, of users, address, who gets it, told that somebody left
+    // Columns: domain policy, user overrides, address, expected targets, expected `left` flag.
     let cases: [(LeaverMail, Own<'_>, &str, &[&str], bool); 19] = [
         (keep(), &[], "anna", &["anna"], false),
         (LeaverMail::Reject, &[], "anna", &[], true),
@@ -50,7 +51,8 @@ fn mail_of_leavers_goes_where_the_policy_says() {
         (forward("ben", true), &[], "anna", &["anna", "ben"], false),
         (forward("ben", false), &[], "team", &["ben"], false),
         (forward("ben@example.org", false), &[], "sales", &["ben"], false),
-        // round in a circle, to itself, to nobody, to a group of which one is: somebody keeps it
+        // A mailbox keeps the mail if the forward loops, points to the user, has no target, or
+        // points to the user's own group.
         (
             keep(),
             &[(11, forward("carl", false)), (12, forward("anna", false))],
@@ -63,7 +65,7 @@ fn mail_of_leavers_goes_where_the_policy_says() {
         (keep(), &[(11, forward("empty", false))], "anna", &["anna"], false),
         (keep(), &[(11, forward("only", false))], "only", &["anna"], false),
         (keep(), &[(11, forward("team", false))], "anna", &["ben", "carl", "dora"], false),
-        // who takes over has left too
+        // The forwarding target is a leaver too.
         (
             keep(),
             &[(11, forward("carl", false)), (12, forward("ben", false))],
@@ -78,7 +80,7 @@ fn mail_of_leavers_goes_where_the_policy_says() {
             &["anna"],
             true,
         ),
-        (forward("friend", false), &[], "anna", &["anna"], false), // outside is not allowed
+        (forward("friend", false), &[], "anna", &["anna"], false), // External forwarding is not allowed.
     ];
     for (of_domain, own, address, want, left) in cases {
         let mut lab = lab();
@@ -101,18 +103,19 @@ fn mail_of_leavers_leaves_our_domains_only_where_all_on_the_way_allow_it() {
     assert_eq!(targets(&lab, "anna"), ["anna"]);
     policy(&mut lab, LeaverMail::Keep, true);
     assert_eq!(targets(&lab, "anna"), ["pal@remote.test"]);
-    // of another domain, which says nothing
+    // Otto belongs to another domain, which has no policy.
     let mut other = gone(15, "otto");
     other.domain = OTHER;
     lab.put(other);
     lab.ok(LeaverMail::set(id(15), Some(&forward("anna@example.test", false))));
     assert_eq!(lab.targets("otto@other.test"), ["anna"]);
-    // an alias that may not be followed for him leads outside for everybody else, in one message too
+    // An external alias that is blocked for Otto's forward still expands for other recipients, even
+    // in the same message.
     lab.ok(LeaverMail::set(id(15), Some(&forward("friend@example.test", false))));
     lab.put(group(22, "Both", &["both"], &[15]));
     lab.put(alias(33, "all", &["otto@other.test", "friend"]));
     assert_eq!(targets(&lab, "all"), ["otto", "pal@remote.test"]);
-    // nobody but the policy says where: not the sender
+    // Only the policy determines the destination; the sender cannot use source routing.
     for address in ["anna%remote.test@example.test", "anna@remote.test@example.test"] {
         assert!(lab.targets(address).iter().all(|to| to == "pal@remote.test"), "{address}");
         assert!(lab.targets(address).is_empty(), "{address}");
@@ -142,7 +145,7 @@ fn what_waited_for_a_mailbox_is_not_sent_round_again() {
     assert_eq!(index.resolve_user("ben@example.test", Waiting::default(), NOW).targets, ben);
     assert!(index.resolve_user("friend@example.test", Waiting::default(), NOW).targets.is_empty());
     drop(index);
-    // whoever left in the meantime has a policy, though
+    // The policy does apply to a user who became a leaver while the mail was queued.
     policy(&mut lab, forward("ben", false), true);
     let index = lab.live.index.read();
     let all = [ben[0].clone(), Target::Remote("pal@remote.test".into())];

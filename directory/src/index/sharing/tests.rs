@@ -10,7 +10,8 @@ const INFO: u128 = 13;
 const TEAM: u128 = 20;
 const ROOM: u128 = 40;
 
-/// Bob is in `team`; Carl is of another domain; `sales` leads to the shared mailbox `info`.
+/// Creates the test accounts. Bob is in `team`, Carl is in another domain, and `sales` is an alias
+/// of the shared mailbox `info`.
 fn lab() -> Lab {
     let mut lab = Lab::new();
     lab.ok(Change::SetLevel(Share::LEVEL));

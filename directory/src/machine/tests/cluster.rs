@@ -1,4 +1,4 @@
-//! Nodes, invitations, levels and stores.
+//! Tests of nodes, invitations, levels and stores.
 
 use posthouse_cluster::{LEVEL, StateMachine, Timestamp};
 
@@ -12,7 +12,7 @@ use crate::{
 
 const MINUTE: u64 = 60_000;
 
-/// A cluster of level 2 of node 1 with store 1.
+/// Creates a level 2 cluster that consists of node 1 and store 1.
 pub(super) fn cluster() -> Lab {
     let mut lab = Lab::new();
     lab.ok(Change::PutNode(node(1, "one.example.test", "a")));
@@ -63,7 +63,6 @@ fn joined(node: u64, store: u64) -> Option<Joined> {
     Some(Joined { node, store: StoreId(store) })
 }
 
-/// What is kept of a user.
 fn of(lab: &Lab, number: u128) -> User {
     match lab.account(id(number)).kind {
         Kind::User(user) => user,
@@ -100,7 +99,7 @@ fn an_invitation_lets_one_node_in() {
             Err(ChangeRefusal::HostTaken { host: "one.example.test".into(), node: 1 }),
         ),
         (joining(1, 20, two), Ok(joined(2, 2))),
-        // the answer got lost: asked again, answered again
+        // A retry after a lost response gets the same result.
         (joining(1, 20, two), Ok(joined(2, 2))),
         (joining(1, 21, two), Err(ChangeRefusal::InviteUsed(2))),
         (joining(4, 40, "four.example.test"), Ok(joined(3, 3))),
@@ -180,13 +179,13 @@ fn a_number_is_never_given_twice_and_a_removed_node_never_comes_back() {
     ] {
         assert_eq!(lab.run(change).unwrap_err(), ChangeRefusal::NodeRemoved(2));
     }
-    // with its old invitation, with its old key
+    // The node can rejoin neither with its old invitation nor with its old key.
     assert_eq!(
         join(&mut lab, joining(1, 20, "two.example.test")),
         Err(ChangeRefusal::NodeRemoved(2))
     );
     assert_eq!(join(&mut lab, joining(2, 20, "two.example.test")), Err(ChangeRefusal::KeyTaken(2)));
-    // the store went with it: empty, out of use, and its number is used up
+    // The node's store is empty and retired, and its id is not reused.
     lab.ok(Change::RemoveStore(StoreId(2)));
     assert_eq!(join(&mut lab, joining(2, 22, "two.example.test")), Ok(joined(3, 3)));
     let index = lab.live.index.read();
@@ -214,14 +213,14 @@ fn a_node_is_not_removed_with_the_only_replica_of_mailboxes_unless_forced() {
         "{text}"
     );
 
-    // elsewhere too: the other one becomes the home
+    // If the store has another replica, that node becomes its home.
     lab.ok(Change::PutStore(store(2, 2, &[1, 2])));
     lab.ok(Change::RemoveNode { id: 2, force: false });
     let stores = lab.live.index.read().configuration.stores.clone();
     assert_eq!((stores[1].home, &stores[1].replicas[..]), (1, &[1][..]));
     assert_eq!(of(&lab, 11).store, Some(StoreId(2)), "nothing was lost");
 
-    // forced: lost, and begun anew elsewhere
+    // A forced removal loses the store, and its mailboxes are recreated in another store.
     lab.ok(Change::PutNode(node(3, "three.example.test", "a")));
     lab.ok(Change::PutStore(store(3, 3, &[3])));
     lab.put(user(12, "carl", &[]));
@@ -259,7 +258,7 @@ fn levels_only_rise_and_only_when_all_members_know_them() {
     lab.ok(Change::PutNode(NodeInfo { level: 0, ..node(1, "one.example.test", "a") }));
     assert_eq!(lab.live.index.read().configuration.level, 1);
     assert_eq!(lab.live.index.read().configuration.cluster, None);
-    // a node on its own knows what it proposes
+    // A single node supports the level that it proposes.
     lab.ok(Change::SetLevel(2));
     assert_eq!(lab.live.index.read().configuration.level, 2);
     let id = lab.live.index.read().configuration.cluster;
@@ -288,7 +287,7 @@ fn levels_only_rise_and_only_when_all_members_know_them() {
     lab.ok(Change::SetLevel(3));
     assert_eq!(lab.live.index.read().configuration.cluster, id, "the cluster keeps its number");
 
-    // a program that does not know the agreed level does not start on it
+    // A release that does not support the cluster level refuses to open the database.
     let newer = LEVEL + 1;
     lab.ok(report(1, newer));
     lab.ok(report(2, newer));
@@ -398,7 +397,7 @@ fn new_mailboxes_go_where_the_fewest_are_and_stay_there() {
     let numbers = |lab: &Lab| lab.live.index.read().mailboxes.values().copied().collect::<Vec<_>>();
     assert_eq!(numbers(&lab), [3, 3]);
 
-    // whoever changes an account does not move its mailbox
+    // Editing an account does not move its mailbox.
     let mut changed = lab.account(id(10));
     changed.display_name = "Anna".into();
     if let Kind::User(user) = &mut changed.kind {
@@ -417,7 +416,7 @@ fn new_mailboxes_go_where_the_fewest_are_and_stay_there() {
 #[test]
 fn what_level_1_wrote_stays_readable() {
     let mut lab = Lab::new();
-    // as a program of level 1 proposed them: number of the variant, then three fields
+    // These commands use the level 1 encoding: the variant tag followed by three fields.
     let node = postcard::to_allocvec(&(13u8, 1u64, "Old.example.test", "here")).unwrap();
     let store = postcard::to_allocvec(&(14u8, 1u64, 1u64, vec![1u64])).unwrap();
     for (number, change) in [node, store].into_iter().enumerate() {
@@ -429,7 +428,7 @@ fn what_level_1_wrote_stays_readable() {
     lab.put(user(10, "anna", &[]));
     assert_eq!(of(&lab, 10).store, None, "as level 1 does it");
 
-    // rows as a program of level 1 wrote them
+    // These rows use the level 1 encoding.
     let rows = [
         ("node", postcard::to_extend(&(1u64, "old.example.test", "here"), vec![1]).unwrap()),
         ("store", postcard::to_extend(&(1u64, 1u64, vec![1u64]), vec![1]).unwrap()),

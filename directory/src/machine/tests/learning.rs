@@ -22,7 +22,7 @@ fn a_message_counts_once_and_a_second_opinion_takes_the_first_one_back() {
         (lesson(1, false, &[5, 70_000]), ([1, 0], [1, 0])),
         (lesson(2, false, &[5]), ([2, 0], [2, 0])),
         (lesson(1, true, &[5, 70_000]), ([1, 1], [1, 1])),
-        // with other words, what was learnt before stays
+        // With another tokeniser version, the earlier training is not undone.
         (Lesson { version: 2, ..lesson(1, false, &[6]) }, ([2, 1], [1, 1])),
         (lesson(3, true, &[u32::MAX, Learnt::PLACES as u32]), ([2, 2], [1, 1])),
     ] {

@@ -1,4 +1,4 @@
-//! Moves of mailboxes.
+//! Tests of mailbox moves.
 
 use super::cluster::{cluster, node, store};
 use crate::{
@@ -33,7 +33,7 @@ fn whereabouts(lab: &Lab, number: u128) -> u64 {
     store_of(lab.account(id(number)).user().unwrap().store).0
 }
 
-/// Two stores; anna is in the first.
+/// Creates two stores, with Anna's mailbox in the first.
 fn lab() -> Lab {
     let mut lab = cluster();
     lab.put(user(10, "anna", &[]));
@@ -70,7 +70,7 @@ fn a_move_is_asked_for_once_and_ends_with_the_mailbox_in_the_new_store() {
     assert_eq!(whereabouts(&lab, 10), 1);
     lab.ok(state(1, MoveState::Done));
     assert_eq!(whereabouts(&lab, 10), 2);
-    // and back
+    // The mailbox can be moved back.
     lab.ok(wish(2, id(10), 1));
     assert_eq!(of(&lab, 2).from, StoreId(2));
 }
@@ -145,14 +145,15 @@ fn finished_moves_are_bounded_and_open_ones_stay() {
 #[test]
 fn a_lost_store_leaves_its_mailboxes_to_where_they_were_moving_or_came_from() {
     let ended = || MoveState::Failed("no room".into());
-    // the level, the moves of anna with the states that they go through, the store that is lost, and where she is then
+    // Columns: cluster level, Anna's moves with their state sequences, the lost store, and Anna's
+    // expected store.
     for (level, moves, lost, then) in [
         (6, vec![], 2, 1),
         (6, vec![(3, vec![])], 2, 3),
         (6, vec![(3, vec![MoveState::Running])], 2, 3),
         (6, vec![(3, vec![MoveState::Running, MoveState::Cancelling])], 2, 3),
         (6, vec![(3, vec![MoveState::Running, ended()])], 2, 1),
-        // what happens to the store that she moves to does not concern her
+        // Losing the target store of an unfinished move does not affect the mailbox.
         (6, vec![(3, vec![MoveState::Running, MoveState::Switching])], 3, 2),
         (6, vec![(3, vec![MoveState::Running, MoveState::Switching, MoveState::Done])], 3, 2),
         (5, vec![(3, vec![MoveState::Running])], 2, 1),
@@ -171,7 +172,7 @@ fn a_lost_store_leaves_its_mailboxes_to_where_they_were_moving_or_came_from() {
             lab.ok(Change::PutNode(crate::NodeInfo { level, ..known }));
         }
         lab.ok(Change::SetLevel(level));
-        // store 1 has the fewest
+        // These users make store 1 the least loaded.
         for number in 20..24 {
             lab.put(user(number, &format!("u{number}"), &[]));
             lab.ok(Change::SetStore { account: id(number), store: StoreId(3) });

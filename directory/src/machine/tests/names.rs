@@ -1,4 +1,5 @@
-//! An address belongs to whom the directory gives it; a login name becomes one only where nobody has it.
+//! Tests that an address belongs to the account to which the source assigns it, and that a login
+//! name is an address only while it is unassigned.
 
 use crate::{
     Account, Change, Forward, ForwardTo, FromSource, LeaverMail, LeaverPolicy, State, SyncBatch,
@@ -52,7 +53,7 @@ fn whoever_comes_first_the_address_is_that_of_whom_it_was_given_to() {
             assert_eq!(lab.targets(address), [name], "{address}");
         }
         assert_eq!([20, 21].map(|n| lab.account(id(n)).state), [State::Enabled, State::Enabled]);
-        // a login name is no address, and an address is one
+        // A bare name matches the user name, whereas a qualified name matches the address.
         assert_eq!(login(&lab, "mueller"), Some(20));
         assert_eq!(login(&lab, "mueller@example.test"), Some(21));
         let shown = |lab: &Lab, number| -> Vec<String> {
@@ -61,7 +62,7 @@ fn whoever_comes_first_the_address_is_that_of_whom_it_was_given_to() {
         };
         assert_eq!(shown(&lab, 20), ["hans.mueller@example.test"]);
         assert_eq!(shown(&lab, 21), ["mueller@example.test", "mueller2@example.test"]);
-        // mail that waits for who has no address is for him alone
+        // Mail that is queued by user id, for a user without an address, reaches only that user.
         let waits = |address: &str, named| {
             let waiting = Waiting { named, ..Waiting::default() };
             lab.live.index.read().resolve_user(address, waiting, NOW).targets
@@ -69,7 +70,7 @@ fn whoever_comes_first_the_address_is_that_of_whom_it_was_given_to() {
         let by_id = format!("{}@example.test", id(20).0.simple());
         assert_eq!(waits(&by_id, true), [Target::Mailbox(id(20))]);
         assert_eq!(waits("mueller@example.test", false), [Target::Mailbox(id(21))]);
-        // once Petra has gone, the name is free
+        // Once Petra is removed, the address is free.
         lab.ok(Change::RemoveAccount(id(21)));
         assert_eq!(lab.targets("mueller@example.test"), ["mueller"]);
         assert_eq!(shown(&lab, 20), ["hans.mueller@example.test", "mueller@example.test"]);
@@ -94,7 +95,7 @@ fn an_old_address_goes_to_whom_the_directory_gives_it_now() {
         let mut lab = lab(8);
         let with = |number, name, address: &str, key| mapped(user(number, name, &[address]), key);
         lab.ok(sync(vec![with(20, "hans", "chief", 1), with(21, "petra", "petra.b", 2)]));
-        // Hans keeps his old address until it is given to somebody else
+        // Hans keeps his former address until it is assigned to another account.
         let new = [with(21, "petra", "chief", 2), with(20, "hans", "hans.m", 1)];
         match together {
             true => drop(lab.ok(sync(new.to_vec()))),
@@ -104,7 +105,7 @@ fn an_old_address_goes_to_whom_the_directory_gives_it_now() {
         assert_eq!(lab.targets("hans.m@example.test"), ["hans"]);
         assert_eq!(lab.targets("petra.b@example.test"), ["petra"], "kept");
         assert!(lab.live.index.read().configuration.collisions.is_empty());
-        // the same once more changes nothing
+        // Repeating the sync changes nothing.
         lab.ok(sync(vec![with(20, "hans", "hans.m", 1)]));
         assert_eq!(lab.targets("chief@example.test"), ["petra"]);
     }
@@ -121,11 +122,12 @@ fn local_accounts_keep_what_they_have_and_a_name_without_an_address_is_told() {
     assert_eq!(lab.targets("bob@example.test"), ["anna"]);
     let outcome = lab.ok(sync(vec![mapped(user(21, "anna", &[]), 2)]));
     assert!(matches!(lab.account(id(21)).state, State::Disabled(_)), "{outcome:?}");
-    // a form does not take the name of a mapped user as an address
+    // A local edit cannot take a mapped user's name as an address.
     lab.ok(sync(vec![hans()]));
     assert!(lab.run(Change::PutAccount(Box::new(user(11, "carl", &["mueller"])))).is_err());
     assert!(lab.run(Change::PutAccount(Box::new(user(11, "mueller", &[])))).is_err());
-    // a group that was made here gets mail beside the user of that name, one of the directory instead
+    // A local group shares the address with the user of that name, whereas a mapped group takes it
+    // over.
     lab.put(group(30, "Here", &["mueller"], &[10]));
     assert_eq!(lab.targets("mueller@example.test"), ["anna", "mueller"]);
     lab.ok(Change::RemoveAccount(id(30)));
@@ -163,13 +165,13 @@ fn mail_goes_where_the_directory_forwards_it() {
     assert_eq!(lab.targets("bob@example.test"), ["pal@remote.test"]);
     forward(&mut lab, 11, ForwardTo::Address("Gone@other.test".into()), false);
     assert_eq!(lab.targets("bob@example.test"), ["bob"], "to nobody: the mailbox keeps it");
-    // of somebody who has left, too, unless something else was decided here
+    // A leaver's forward is followed too, unless a local policy overrides it.
     forward(&mut lab, 12, ForwardTo::Account(id(10)), false);
     lab.ok(Change::SetState { account: id(12), state: State::Disabled("left".into()) });
     forward(&mut lab, 10, ForwardTo::Address("pal@remote.test".into()), false);
-    // mail of leavers stays inside, also behind the next forward
+    // A leaver's mail stays in the local domains, even across a further forward.
     assert_eq!(lab.targets("carl@example.test"), ["anna"]);
-    // what came to Anna for somebody else does not end what comes for herself
+    // Mail forwarded to Anna for a leaver does not suppress the forwarding of her own mail.
     for members in [[10, 12], [12, 10]] {
         lab.put(group(20, "Team", &["team"], &members));
         assert_eq!(lab.targets("team@example.test"), ["anna", "pal@remote.test"]);
@@ -198,7 +200,7 @@ fn a_shared_mailbox_gets_mail_and_is_shown() {
         drop(index);
         assert_eq!(!lab.targets(&format!("{name}@example.test")).is_empty(), in_use, "{cause}");
     }
-    // somebody signs on with it there again
+    // The source enables the account for login again.
     lab.ok(sync(vec![mapped(user(20, "u20", &[]), 20)]));
     assert_eq!(lab.account(id(20)).state, State::Enabled);
     lab.ok(Change::SetPublished { account: id(20), published: false });
@@ -216,7 +218,7 @@ fn who_loses_the_only_address_is_told_of() {
     assert_eq!(told.iter().map(|one| one.account).collect::<Vec<_>>(), [id(20)]);
     assert_eq!(lab.account(id(20)).state, State::Enabled);
     lab.ok(sync(vec![mapped(user(21, "mueller2", &["petra"]), 2)]));
-    // Petra keeps the old one, and it is Hans's as soon as the directory gives it to him
+    // Petra keeps her former address until the source assigns it to Hans.
     lab.ok(sync(vec![mapped(user(20, "mueller", &["mueller"]), 1)]));
     assert_eq!(lab.targets("mueller@example.test"), ["mueller"]);
     assert!(lab.live.index.read().configuration.collisions.is_empty());
@@ -300,7 +302,7 @@ fn who_has_left_takes_nothing_back_and_keeps_no_name_from_anybody() {
         |account| Account { state: State::Disabled(State::DISABLED_THERE.into()), ..account };
     let wagner = || left(mapped(user(20, "wagner", &["sales"]), 1));
     lab.ok(sync(vec![wagner(), mapped(user(21, "anna", &["anna.a"]), 2)]));
-    // an administrator hands the address on; the directory still lists it
+    // An administrator reassigns the address while the source still lists it for the leaver.
     let [mut was, mut anna] = [20, 21].map(|number| lab.account(id(number)));
     was.addresses.clear();
     anna.addresses.push("sales".into());
@@ -309,7 +311,8 @@ fn who_has_left_takes_nothing_back_and_keeps_no_name_from_anybody() {
     lab.ok(sync(vec![wagner()]));
     assert_eq!(lab.targets("sales@example.test"), ["anna"]);
 
-    // a directory without addresses: whoever is renamed keeps the old name until he leaves
+    // If the source provides no addresses, a renamed user keeps the former name until becoming a
+    // leaver.
     lab.ok(sync(vec![mapped(user(22, "trainee", &[]), 3)]));
     let lisa = || mapped(user(22, "lisa", &[]), 3);
     let trainee = || mapped(user(23, "trainee", &[]), 4);

@@ -1,4 +1,5 @@
-//! Same commands, same state: on two machines, after a restart, and through a snapshot.
+//! Tests that the same commands produce the same state on two machines, after a restart, and
+//! through a snapshot.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::{
     testing::{Lab, NOW, SOURCE, admin, alias, group, id, mapped, source, user},
 };
 
-/// Every row of every table, in order of all its columns.
+/// Dumps every row of every table, sorted by all columns.
 fn dump(db: &Connection) -> String {
     let mut out = String::new();
     let sql = "select name from sqlite_master where type = 'table' order by name";
@@ -40,7 +41,7 @@ fn dump(db: &Connection) -> String {
     out
 }
 
-/// What can be seen of an index from outside.
+/// Dumps the externally observable state of an index.
 fn seen(live: &Live) -> String {
     let index = live.index.read();
     let mut out: Vec<String> = index.in_order().map(|entry| format!("{entry:?}")).collect();
@@ -108,7 +109,7 @@ proptest! {
         prop_assert_eq!(&state, &dump(twin.machine.db.connection()));
         prop_assert_eq!(&shown, &seen(&twin.live));
 
-        // a restart builds the index anew
+        // A restart rebuilds the index.
         let Lab { folder, machine, .. } = twin;
         drop(machine);
         let live = Arc::new(Live::new());
@@ -116,7 +117,7 @@ proptest! {
         prop_assert_eq!(&state, &dump(machine.db.connection()));
         prop_assert_eq!(&shown, &seen(&live));
 
-        // a snapshot on another node
+        // Another node installs a snapshot.
         let copy = tempfile::tempdir().unwrap();
         machine.snapshot(copy.path()).unwrap()().unwrap();
         let mut third = Lab::new();

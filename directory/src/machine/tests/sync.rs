@@ -1,4 +1,4 @@
-//! What a source brings never fails as a whole, and local accounts win.
+//! Tests that a sync never fails as a whole, and that local accounts win conflicts.
 
 use crate::{
     Change, ChangeRefusal, Kind, Rights, State, SyncBatch,
@@ -39,7 +39,7 @@ fn a_mapped_account_with_a_taken_name_waits_disabled_until_the_name_is_free() {
     assert_eq!(lab.targets("a.s@example.test"), [lab.account(id(20)).name]);
     assert_eq!(lab.live.index.read().configuration.collisions, outcome.collisions);
     assert_eq!(lab.live.index.read().login("bob").map(|a| a.id()), Some(id(21)));
-    // the same again changes nothing
+    // Repeating the sync changes nothing.
     let again = lab.ok(sync(vec![mapped(user(20, "anna", &["a.s"]), 1)]));
     assert_eq!(again.collisions.len(), 1);
     lab.ok(Change::RemoveAccount(id(10)));
@@ -91,7 +91,8 @@ fn accounts_are_known_by_key_and_keep_what_the_source_does_not_know() {
     let mut edited = lab.account(id(20));
     edited.addresses.push("sales".into());
     lab.put(edited);
-    // another id, a new name, a new first address; a group that names the id that gives way
+    // The upsert has another id, a new name and a new primary address, and a group refers to the id
+    // that is replaced.
     lab.ok(sync(vec![
         mapped(user(30, "anna.bell", &["a.bell"]), 1),
         mapped(group(31, "Staff", &["staff"], &[30]), 2),
@@ -101,7 +102,7 @@ fn accounts_are_known_by_key_and_keep_what_the_source_does_not_know() {
     for address in ["anna", "anna.smith", "anna.bell", "a.bell", "sales", "staff"] {
         assert_eq!(lab.targets(&format!("{address}@example.test")), ["anna.bell"], "{address}");
     }
-    // and still after the next reading
+    // The former addresses survive the next sync.
     lab.ok(sync(vec![mapped(user(20, "anna.bell", &["a.bell"]), 1)]));
     assert_eq!(lab.targets("anna@example.test"), ["anna.bell"]);
     let shown = lab.live.index.read().entry(id(20)).map(|e| e.view().mail().to_owned());
@@ -148,7 +149,8 @@ fn what_was_decided_here_stays_whatever_the_source_says() {
         Change::Sync(Box::new(SyncBatch { disables, ..batch(Vec::new()) }))
     };
     let decide = |state| Change::SetState { account: id(20), state };
-    // an address becomes free: what is kept of the source's word is older than the decision
+    // Freeing an address retries the degraded account, whose stored source data predates the local
+    // decision.
     let free = || Change::RemoveAccount(id(11));
     for (level, changes, after) in [
         (5, vec![decide(left()), free()], left()),
@@ -163,7 +165,8 @@ fn what_was_decided_here_stays_whatever_the_source_says() {
         (5, vec![gone(), free(), of_source(State::Enabled)], State::Enabled),
         (5, vec![of_source(there()), free()], there()),
         (5, vec![of_source(there()), free(), of_source(State::Enabled)], State::Enabled),
-        // as programs before decide it, while there may be some
+        // Below level 5, the behaviour must match that of older releases, which may still be in the
+        // cluster.
         (4, vec![decide(left()), free()], State::Enabled),
         (4, vec![decide(left()), gone()], State::Disabled(State::GONE_THERE.into())),
     ] {

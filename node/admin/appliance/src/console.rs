@@ -1,7 +1,9 @@
-//! The console on the screen and on the serial line: what to open to set the node up, the set-up as text, and
-//! afterwards a menu. There is no shell behind it and no sign-on before it: whoever stands at the machine owns it.
+//! The console on the screen and the serial port. It shows the set-up URL, offers a text-based
+//! set-up, and then shows a menu. It provides no shell and requires no login, because physical
+//! access to the machine implies full control.
 //!
-//! Lines and single questions only: that works on every terminal, at any speed, and can be read aloud.
+//! The console uses only plain lines and single prompts, which work on any terminal at any speed
+//! and can be read aloud.
 
 mod encrypt;
 mod install;
@@ -20,10 +22,10 @@ use self::{
     view::{Phase, View},
 };
 
-/// How often the console looks whether what it shows has changed.
+/// The interval at which the console checks whether its display is out of date.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Shows the console until the terminal goes away.
+/// Runs the console until the terminal is closed.
 pub fn run(data: &Path) -> Result<()> {
     terminal::prepare();
     setup::resume(data);
@@ -60,14 +62,14 @@ fn act(entry: menu::Entry, data: &Path, phase: Phase) -> Result<()> {
         Err(error) => println!("\nThat did not work: {error:#}"),
     }
     if phase != View::now(data).phase {
-        // nothing to read: what is shown has become another thing
+        // The action changed the phase, so the next screen will be a different one.
         println!();
     }
     terminal::prompt("\nPress Return to go back. ");
     terminal::line(None).map(drop)
 }
 
-/// Waits for a line, or until something else is to be shown.
+/// Waits for a line of input, or until the display needs to be refreshed.
 fn wait(data: &Path, shown: &View) -> Result<Line> {
     loop {
         match terminal::line(Some(LOOK))? {

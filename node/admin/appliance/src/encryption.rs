@@ -1,8 +1,9 @@
-//! The data partition can be encrypted. The machine's TPM 2.0 keeps the key, so a start needs nobody; a recovery key on
-//! paper opens it where the TPM does not.
+//! Encryption of the data partition. The machine's TPM 2.0 holds the key, so the machine boots
+//! unattended. A recovery key on paper unlocks the partition if the TPM cannot.
 //!
-//! It is chosen before the node is set up, while nothing is stored: at the console or by an answer. The machine then
-//! starts again and the initial file system makes the partition anew. See docs/decisions/0014-encrypted-disk.md.
+//! Encryption is enabled at the console or in the answers file, before the node is set up and while
+//! no data is stored. The machine then reboots, and the initramfs recreates the partition. See
+//! docs/decisions/0014-encrypted-disk.md.
 
 mod ask;
 mod key;
@@ -16,27 +17,28 @@ use anyhow::{Result, bail, ensure};
 use self::key::RecoveryKey;
 use super::{RUNTIME, STATE, system, update};
 
-/// There once somebody has written the recovery key down.
+/// A file that exists once the administrator has confirmed writing down the recovery key.
 const WRITTEN_DOWN: &str = "recovery-key";
-/// Why the initial file system could not encrypt, though it was asked to.
+/// A file that explains why the initramfs failed to encrypt the partition.
 const PROBLEM: &str = "encryption-problem";
-/// A TPM may be busy for a moment.
+/// The TPM may be briefly busy, so unlocking is retried.
 const TRIES: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a release on trial waits for a recovery key: it may be the release that cannot talk to the TPM.
+/// How long a release on trial waits for a recovery key. The release itself may be the reason why
+/// the TPM cannot be used.
 const PATIENCE_ON_TRIAL: Duration = Duration::from_secs(300);
 
-/// The encrypted partition of this machine, if it is encrypted.
+/// Returns the device of the data partition if it is encrypted.
 pub(super) fn device() -> Option<String> {
     system::boot_fact("encrypted")
 }
 
-/// Whether the disk is encrypted and nobody could open it without this machine's TPM.
+/// Returns whether the disk is encrypted and only this machine's TPM can unlock it.
 pub(super) fn lacks_recovery_key() -> bool {
     device().is_some() && !Path::new(STATE).join(WRITTEN_DOWN).exists()
 }
 
-/// Has the data partition made anew and encrypted, and starts the machine again for that.
+/// Reboots the machine so that the data partition is recreated with encryption.
 pub(super) fn begin() -> Result<()> {
     if let Ok(problem) = fs::read_to_string(Path::new(RUNTIME).join(PROBLEM)) {
         bail!("the disk cannot be encrypted: {}", problem.trim());
@@ -49,7 +51,8 @@ pub(super) fn begin() -> Result<()> {
     system::renew_data("encrypted")
 }
 
-/// Makes a new recovery key. `confirm` shows it, and says whether it was written down: until then an older one is good.
+/// Creates a new recovery key. `confirm` displays it and returns whether it was written down. The
+/// previous key stays valid until then.
 pub(super) fn new_recovery_key(confirm: impl FnOnce(&str, &str) -> Result<bool>) -> Result<bool> {
     let Some(device) = device() else { bail!("the disk of this machine is not encrypted") };
     let key = RecoveryKey::generate()?;
@@ -61,7 +64,7 @@ pub(super) fn new_recovery_key(confirm: impl FnOnce(&str, &str) -> Result<bool>)
     Ok(true)
 }
 
-/// For the initial file system: makes an encrypted partition that the TPM opens.
+/// Creates an encrypted partition that the TPM unlocks. The initramfs calls this.
 pub(super) fn encrypt(device: &str) -> Result<()> {
     prepare();
     luks::format(device)
@@ -74,7 +77,8 @@ fn prepare() {
     }
 }
 
-/// For the initial file system: opens the partition, by the TPM or by whoever has the recovery key.
+/// Unlocks the partition with the TPM, or else prompts for the recovery key. The initramfs calls
+/// this.
 pub(super) fn unlock(device: &str) -> Result<()> {
     prepare();
     for _ in 0..TRIES {

@@ -1,4 +1,5 @@
-//! The firewall: exactly the ports that the node listens on, from the table that it listens by.
+//! The firewall, which opens exactly the ports that the node listens on. Both are derived from the
+//! same configuration.
 
 use std::{
     collections::BTreeSet,
@@ -11,9 +12,10 @@ use anyhow::{Context, Result, bail};
 
 use posthouse_datadir::NodeConfig;
 
-/// Puts the rules into effect, all at once.
+/// Applies the rules atomically.
 pub(super) fn apply(data: &Path) -> Result<()> {
-    // a file that cannot be read stops the node with a reason; the pages for set-up are still let in
+    // An unreadable file makes the node stop with an error. The defaults still admit the web
+    // set-up.
     let config = super::node_config(data).unwrap_or_default();
     let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
     let mut input = nft.stdin.take().context("nft takes no rules")?;
@@ -33,7 +35,7 @@ fn rules(config: &NodeConfig) -> String {
         true => String::new(),
         false => format!("        tcp dport {{ {} }} accept\n", ports.join(", ")),
     };
-    // numbers of ICMP and ICMPv6: there is no list of names in the image
+    // ICMP and ICMPv6 are given by number, because the image has no list of protocol names.
     format!(
         "flush ruleset
 table inet posthouse {{

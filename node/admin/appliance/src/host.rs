@@ -1,5 +1,5 @@
-//! Putting the settings of the machine into effect: files for the system's services, rendered anew at every start,
-//! so that nothing of an older release stays behind.
+//! Applies the machine settings. The configuration files of system services are regenerated at
+//! every boot, so that nothing from an older release remains.
 
 use std::{fs, path::Path};
 
@@ -10,13 +10,13 @@ use super::{
     system,
 };
 
-/// Where systemd-networkd reads what holds until the machine is started again.
+/// The runtime configuration directory of systemd-networkd, which is cleared on reboot.
 const NETWORK: &str = "/run/systemd/network";
 const TIME: &str = "/run/systemd/timesyncd.conf.d";
 const ZONES: &str = "/usr/share/zoneinfo";
 const KEYMAPS: &str = "/usr/share/keymaps/i386";
 
-/// Renders and applies everything.
+/// Renders and applies all settings.
 pub(super) fn apply(machine: &Machine, data: &Path) -> Result<()> {
     replace(Path::new(NETWORK), &network(&machine.network))?;
     replace(Path::new(TIME), &[("posthouse.conf".to_owned(), time(&machine.time_servers))])?;
@@ -26,7 +26,7 @@ pub(super) fn apply(machine: &Machine, data: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The same while the services run already.
+/// Saves and applies the settings while the system services are running.
 pub(super) fn change(machine: &Machine, data: &Path) -> Result<()> {
     machine.save()?;
     apply(machine, data)?;
@@ -38,7 +38,8 @@ pub(super) fn change(machine: &Machine, data: &Path) -> Result<()> {
     system::run("systemctl", &["try-restart", "systemd-timesyncd"])
 }
 
-/// Removes the interfaces of VLANs that were left, which would keep their addresses until the next start.
+/// Removes the interfaces of VLANs that are not configured any more, which would otherwise keep
+/// their addresses until the next boot.
 fn forget_vlans(present: Option<u16>) {
     let entries = fs::read_dir("/sys/class/net").into_iter().flatten().flatten();
     for name in entries.filter_map(|entry| entry.file_name().into_string().ok()) {
@@ -58,9 +59,9 @@ fn replace(folder: &Path, files: &[(String, String)]) -> Result<()> {
     Ok(())
 }
 
-/// Files for systemd-networkd, by name.
+/// Returns the names and contents of the files for systemd-networkd.
 fn network(network: &Network) -> Vec<(String, String)> {
-    // a VLAN has the hardware address of the interface below it, and is of another type
+    // A VLAN interface shares the MAC address of its parent, but has a different type.
     let chosen = match network.interface.as_str() {
         "" => "Type=ether".to_owned(),
         address if address.contains(':') => format!("Type=ether\nMACAddress={address}"),
@@ -95,7 +96,7 @@ fn addressing(network: &Network) -> String {
         text += &format!("Gateway={}\n", network.gateway);
     }
     text.extend(network.dns.iter().map(|server| format!("DNS={server}\n")));
-    // the same machine gets the same address whichever release runs
+    // Identifying the client by MAC address gives the machine the same lease under every release.
     text + "\n[DHCPv4]\nClientIdentifier=mac\n"
 }
 
@@ -112,14 +113,14 @@ fn zone(name: &str) -> Result<()> {
     std::os::unix::fs::symlink(target, link).context("the time zone cannot be set")
 }
 
-/// The kernel's name of the machine is that of the node.
+/// Sets the kernel's host name to that of the node.
 fn name(data: &Path) -> Result<()> {
     let host = super::node_config(data).map(|config| config.host).unwrap_or_default();
     let host = if host.is_empty() { "posthouse" } else { &host };
     nix::unistd::sethostname(host).context("the host name cannot be set")
 }
 
-/// Whether there is such a layout: a file in one of the folders of kinds of keyboards.
+/// Returns whether a keymap file for the layout exists in one of the keyboard family directories.
 pub(super) fn is_keyboard(layout: &str) -> bool {
     let named = Machine { keyboard: layout.to_owned(), ..Machine::default() };
     let mut kinds = fs::read_dir(KEYMAPS).into_iter().flatten().flatten();
@@ -127,7 +128,7 @@ pub(super) fn is_keyboard(layout: &str) -> bool {
         && kinds.any(|kind| kind.path().join(format!("{layout}.kmap.gz")).is_file())
 }
 
-/// Puts a layout into effect.
+/// Loads a keyboard layout.
 pub(super) fn keyboard(layout: &str) {
     if !layout.is_empty()
         && let Err(error) = system::run("loadkeys", &["--quiet", "--", layout])

@@ -1,7 +1,8 @@
-//! Copying the release that runs from its medium, a stick or a CD, to a disk of this machine.
+//! Installs the running release from a USB stick or CD onto a disk of this machine.
 //!
-//! The partitions get new ids, so that stick and disk can be in one machine. What was written is read back through
-//! the release's own hash tree: that proves the copy and the medium at once.
+//! The partitions get new UUIDs, so that the stick and the disk can be attached to the same
+//! machine. The written data is read back through the release's dm-verity hash tree, which verifies
+//! both the copy and the medium.
 
 use std::{
     fs,
@@ -13,41 +14,41 @@ use anyhow::{Context, Result, ensure};
 
 use super::{ESP, RUNTIME, lock, system, update};
 
-/// Smallest disk that is offered, in bytes: the release twice, and some room for mail.
+/// The minimum size of a target disk in bytes: two release slots and some space for mail.
 const SMALLEST: u64 = 3 << 30;
-/// Code for BIOS in the first sector; behind it comes the partition table.
+/// The size of the BIOS boot code in the first sector. The partition table follows it.
 const BOOT_CODE: u64 = 440;
-/// The partition for GRUB: where it begins on every disk of ours, and how long it is. The first sector names the place.
+/// The offset and length of the GRUB partition. They are the same on every appliance disk, because
+/// the first sector refers to that offset.
 const GRUB: (u64, u64) = (1 << 20, 1 << 20);
-/// Size of the blocks that the hash tree is about, and hashes in one of its own.
+/// The dm-verity block size, and the number of hashes in one hash block.
 const BLOCK: u64 = 4096;
 const HASHES: u64 = BLOCK / 32;
-/// What is copied at once.
 const PIECE: usize = 1 << 20;
-/// Held while a disk is written.
+/// The lock that is held while a disk is being written.
 const LOCK: &str = "installer.lock";
-/// Name of the verified view of what was written.
+/// The name of the dm-verity device that verifies the written data.
 const VIEW: &str = "written";
 
-/// A disk that the release can be copied to.
+/// A disk that the release can be installed on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Disk {
-    /// Name, as in `sda`.
+    /// The kernel name, such as `sda`.
     pub(super) name: String,
-    /// Size in bytes.
+    /// The size in bytes.
     pub(super) size: u64,
-    /// What it calls itself.
+    /// The vendor and model.
     pub(super) model: String,
-    /// How many partitions it has now.
+    /// The current number of partitions.
     pub(super) partitions: usize,
 }
 
-/// Whether this machine was started from a medium that does nothing but install.
+/// Returns whether this machine was booted from an installation-only medium.
 pub(super) fn on_medium() -> bool {
     system::boot_fact("medium").is_some()
 }
 
-/// Disks besides the one that this machine was started from.
+/// Returns the disks that are large enough to install on, excluding the boot disk.
 pub(super) fn disks() -> Vec<Disk> {
     let own = system::boot_fact("disk").unwrap_or_default();
     let entries = fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
@@ -57,14 +58,15 @@ pub(super) fn disks() -> Vec<Disk> {
     all
 }
 
-/// Whether the disk that this machine was started from is too small for data.
+/// Returns whether the boot disk is too small for a data partition.
 pub(super) fn too_small() -> bool {
     let own = system::boot_fact("disk").unwrap_or_default();
     let own = own.rsplit('/').next().unwrap_or_default();
     disk(&Path::new("/sys/class/block").join(own)).is_some_and(|disk| disk.size < SMALLEST)
 }
 
-/// What the kernel says about a disk; `None` for partitions, CDs and what is no device.
+/// Reads a disk's attributes from sysfs. Returns `None` for partitions, CDs, read-only disks and
+/// virtual block devices.
 fn disk(folder: &Path) -> Option<Disk> {
     const SECTOR: u64 = 512;
     let value = |name: &str| fs::read_to_string(folder.join(name)).unwrap_or_default();
@@ -75,7 +77,7 @@ fn disk(folder: &Path) -> Option<Disk> {
     }
     let parts = fs::read_dir(folder).ok()?.flatten();
     let partitions = parts.filter(|part| part.path().join("partition").exists()).count();
-    // virtual ones have a number there
+    // Virtual disks report a numeric vendor id.
     let vendor = Some(value("device/vendor")).filter(|text| !text.starts_with("0x"));
     let model =
         [vendor.unwrap_or_default(), value("device/model")].map(|text| text.trim().to_owned());
@@ -83,13 +85,14 @@ fn disk(folder: &Path) -> Option<Disk> {
     Some(Disk { name, size, model: model.join(" ").trim().to_owned(), partitions })
 }
 
-/// Writes the release to a disk, whose content is lost. `tell` hears how far it is.
+/// Installs the release on a disk, destroying its contents. `on_progress` receives progress
+/// messages.
 pub(super) fn install(disk: &Disk, tell: &mut dyn FnMut(&str)) -> Result<()> {
     let _lock = lock(&Path::new(RUNTIME).join(LOCK), "another console installs already")?;
     let running = update::running().context("this machine does not run the appliance")?;
     let fact = |name| system::boot_fact(name).context("it is not known what was started");
     let (own, slot) = (fact("disk")?, fact("slot")?);
-    // on a medium the beginning of a disk is a file
+    // On an installation medium, the BIOS boot code is in a file.
     let head = system::boot_fact("medium").map(|folder| Path::new(&folder).join("bios.img"));
     let tree = Tree::of_kernel()?;
     let target = format!("/dev/{}", disk.name);
@@ -107,11 +110,11 @@ pub(super) fn install(disk: &Disk, tell: &mut dyn FnMut(&str)) -> Result<()> {
     copy(Path::new(&slot), Path::new(&root), tree.length(), tell)?;
     tell("Reading back what was written");
     tree.verify(&root, tell)?;
-    // the last step for BIOS: until then the disk does not start
+    // This is the last step, so that the BIOS cannot boot an incomplete disk.
     boot_code(&head.unwrap_or_else(|| own.into()), Path::new(&target))
 }
 
-/// The device of a partition by its label.
+/// Returns the device of the partition with the given label.
 fn partition(disk: &str, label: &str) -> Result<String> {
     let table = system::output("sfdisk", &["--dump", disk])?;
     let name = format!("name=\"{label}\"");
@@ -120,7 +123,7 @@ fn partition(disk: &str, label: &str) -> Result<String> {
     device.map(str::to_owned).with_context(|| format!("{disk} got no partition {label}"))
 }
 
-/// Makes the boot partition and copies the release that runs.
+/// Creates the boot partition and copies the running release to it.
 fn boot_partition(device: &str, running: &str) -> Result<()> {
     system::run("mkfs.vfat", &["-F", "32", "-n", "PHBOOT", device])?;
     let folder = Path::new(RUNTIME).join("target");
@@ -132,7 +135,7 @@ fn boot_partition(device: &str, running: &str) -> Result<()> {
     let copied = (|| {
         system::run("cp", &["-r", "--no-preserve=all", &from, target])?;
         update::keep_only(&folder, running)?;
-        // read from the disk, not from memory
+        // Remounting makes the comparison read from the disk instead of the page cache.
         system::run("umount", &[target])?;
         system::run("mount", &["-o", "ro,nosuid,nodev,noexec", device, target])?;
         let kernel = format!("EFI/Linux/posthouse_{running}.efi");
@@ -147,7 +150,7 @@ fn boot_partition(device: &str, running: &str) -> Result<()> {
     copied
 }
 
-/// Copies the beginning of one device to another.
+/// Copies the first `length` bytes of one device to another.
 fn copy(from: &Path, to: &Path, length: u64, tell: &mut dyn FnMut(&str)) -> Result<()> {
     let mut input = fs::File::open(from)?.take(length);
     let mut output = fs::OpenOptions::new().write(true).open(to)?;
@@ -165,7 +168,7 @@ fn copy(from: &Path, to: &Path, length: u64, tell: &mut dyn FnMut(&str)) -> Resu
     output.sync_all().context("the disk cannot be written")
 }
 
-/// Takes over what BIOS starts.
+/// Copies the GRUB partition and the BIOS boot code.
 fn boot_code(from: &Path, to: &Path) -> Result<()> {
     let mut input = fs::File::open(from)?;
     let mut output = fs::OpenOptions::new().write(true).open(to)?;
@@ -180,7 +183,7 @@ fn boot_code(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The hash tree of the release that runs.
+/// The dm-verity parameters of the running release.
 #[derive(Debug, PartialEq, Eq)]
 struct Tree {
     blocks: u64,
@@ -189,7 +192,7 @@ struct Tree {
 }
 
 impl Tree {
-    /// As the kernel's command line says.
+    /// Reads the parameters from the kernel command line.
     fn of_kernel() -> Result<Self> {
         let text = system::kernel_parameter("posthouse.verity").unwrap_or_default();
         Self::parse(&text).context("the command line names no root")
@@ -201,9 +204,9 @@ impl Tree {
         Some(Self { blocks, salt: parts.next()?, root: parts.next()? })
     }
 
-    /// Bytes of the file system and the tree behind it.
+    /// Returns the size in bytes of the file system and the hash tree that follows it.
     fn length(&self) -> u64 {
-        // one block says what kind of tree it is
+        // One extra block holds the verity superblock.
         let (mut level, mut total) = (self.blocks, self.blocks + 1);
         while level > 1 {
             level = level.div_ceil(HASHES);
@@ -212,7 +215,7 @@ impl Tree {
         total * BLOCK
     }
 
-    /// Reads everything on a partition through the kernel's check.
+    /// Verifies a partition by reading all of it through dm-verity.
     fn verify(&self, device: &str, tell: &mut dyn FnMut(&str)) -> Result<()> {
         const SECTORS: u64 = BLOCK / 512;
         let Self { blocks, salt, root } = self;
@@ -244,7 +247,7 @@ fn read_all(path: &Path, length: u64, tell: &mut dyn FnMut(&str)) -> Result<()> 
     Ok(())
 }
 
-/// Tells how far something is, now and then: a serial line is slow.
+/// Reports progress in coarse steps, because a serial console is slow.
 struct Progress {
     what: &'static str,
     length: u64,
@@ -275,7 +278,7 @@ mod tests {
 
     #[test]
     fn the_length_of_a_release_is_that_which_veritysetup_makes() {
-        // blocks of data, and of the file with its tree
+        // Each pair is the number of data blocks and the total including the hash tree.
         for (blocks, all) in [(2, 4), (128, 130), (129, 133), (16_385, 16_518), (29_707, 29_944)] {
             let tree = Tree { blocks, salt: String::new(), root: String::new() };
             assert_eq!(tree.length(), all * BLOCK, "{blocks}");

@@ -1,6 +1,6 @@
-//! The appliance: what a machine that is only this node does besides the node. Answers that were offered to it,
-//! settings of the machine, firewall, console, updates. Everything here runs as root, apart from the node itself,
-//! which is a process without rights.
+//! The appliance: host management for a machine that is dedicated to one node. It covers
+//! provisioning from an answers file, machine settings, the firewall, the console and updates. All
+//! of this code runs as root, whereas the node itself is unprivileged.
 #![forbid(unsafe_code)]
 
 mod console;
@@ -27,44 +27,45 @@ use clap::Subcommand;
 use nix::fcntl::{Flock, FlockArg};
 use posthouse_datadir::{MAX_UNTRUSTED, NodeConfig};
 
-/// The unit of the node.
+/// The systemd unit of the node.
 const NODE: &str = "posthouse.service";
-/// This program, as the image has it.
+/// The path of this binary in the image.
 const PROGRAM: &str = "/usr/bin/posthouse";
-/// Where the appliance keeps what must last, apart from the node's data.
+/// The directory for the appliance's persistent state, separate from the node's data.
 const STATE: &str = "/var/lib/appliance";
-/// The boot partition.
+/// The mount point of the boot partition.
 const ESP: &str = "/efi";
-/// What is known about this start of the machine.
+/// The directory for state that lasts until the next boot.
 const RUNTIME: &str = "/run/posthouse";
-/// There when the data partition could not be mounted.
+/// A file that exists if the data partition could not be mounted.
 const NO_DATA: &str = "/run/posthouse/no-data";
 
-/// Whether this machine is one.
+/// Returns whether this machine runs the appliance image.
 pub fn is_one() -> bool {
     update::running().is_some()
 }
 
-/// What the units of the appliance call.
+/// Commands for the appliance's systemd units.
 #[derive(Debug, Subcommand)]
 pub enum ApplianceCommand {
-    /// Take over answers that were offered, and put the settings of the machine into effect. At every start.
+    /// Import a provided answers file and apply the machine settings. Runs at every boot.
     Start,
-    /// Put the firewall into effect that fits what the node listens on.
+    /// Apply firewall rules for the ports that the node listens on.
     Firewall,
-    /// Make an encrypted data partition. For the initial file system.
+    /// Create an encrypted data partition. Used by the initramfs.
     Encrypt {
-        /// The partition; what is on it is lost.
+        /// The partition. Its contents are destroyed.
         device: String,
     },
-    /// Open the encrypted data partition, and ask for the recovery key if the TPM does not. For the initial file system.
+    /// Unlock the encrypted data partition, and prompt for the recovery key if the TPM cannot. Used
+    /// by the initramfs.
     Unlock {
         /// The partition.
         device: String,
     },
 }
 
-/// Runs a command of the units.
+/// Runs a command for a systemd unit.
 pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
     match command {
         ApplianceCommand::Start => start(data),
@@ -75,7 +76,8 @@ pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
 }
 
 fn start(data: &Path) -> Result<()> {
-    // a node without answers, or with a machine as it was, is better than one that does not start
+    // A failure here is not fatal: a node without answers or with its old settings is better than
+    // one that does not boot.
     match provision::take_over(data) {
         Ok(Some(found)) => println!("answers were taken from {found}"),
         Ok(None) => {}
@@ -88,7 +90,7 @@ fn start(data: &Path) -> Result<()> {
     host::apply(&machine::Machine::load(), data)
 }
 
-/// The node's `node.toml`; an error also if it is no plain file of sensible length.
+/// Loads the node's `node.toml`. Fails if it is not a regular file of reasonable size.
 fn node_config(data: &Path) -> Result<NodeConfig> {
     let path = data.join(NodeConfig::FILE);
     if let Ok(found) = fs::symlink_metadata(&path) {
@@ -98,13 +100,13 @@ fn node_config(data: &Path) -> Result<NodeConfig> {
     NodeConfig::load(data)
 }
 
-/// Holds a lock; an error says `held` if somebody else has it.
+/// Acquires an exclusive file lock. Fails with `busy_message` if another process holds it.
 fn lock(path: &Path, held: &'static str) -> Result<Flock<fs::File>> {
     let file = fs::File::create(path)?;
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| anyhow::anyhow!(held))
 }
 
-/// Why offered answers could not be used, for the console.
+/// Returns the path of the file that tells the console why the provided answers were rejected.
 fn problem_file() -> PathBuf {
     Path::new(RUNTIME).join("answers-problem")
 }

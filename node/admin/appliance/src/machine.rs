@@ -1,4 +1,4 @@
-//! Settings of the machine, as answers and as a file: keyboard, time, network.
+//! The machine settings (keyboard, time and network), as given in an answers file and as stored.
 
 use std::{net::IpAddr, path::Path};
 
@@ -8,61 +8,60 @@ use serde::{Deserialize, Serialize};
 
 use super::STATE;
 
-/// Name of the file in the appliance's state.
+/// The name of the settings file in the appliance's state directory.
 const FILE: &str = "machine.toml";
-/// Largest number of a VLAN (IEEE 802.1Q).
+/// The highest VLAN id (IEEE 802.1Q).
 const MAX_VLAN: u16 = 4094;
 
-/// Settings of the machine; in an answers file the table `machine`.
+/// The machine settings, which form the `machine` table of an answers file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Machine {
-    /// Layout of the keyboard at the console, as in `us` or `de-latin1`; empty: `us`.
+    /// The console keyboard layout, such as `us` or `de-latin1`. Empty means `us`.
     pub(super) keyboard: String,
-    /// Time zone such as `Europe/Berlin`; empty: UTC.
+    /// The time zone, such as `Europe/Berlin`. Empty means UTC.
     pub(super) time_zone: String,
-    /// Time servers; empty: those of DHCP, else the pool of Debian.
+    /// The NTP servers. If empty, those from DHCP are used, or else the Debian pool.
     pub(super) time_servers: Vec<String>,
-    /// Network.
     pub(super) network: Network,
-    /// Services that listen elsewhere or nowhere, as `posthouse ports` takes them: `pop3=off`, `smtp=2525`. Only an answer:
-    /// what is in effect, the node's folder says.
+    /// Port changes in the syntax of `posthouse ports`, such as `pop3=off` or `smtp=2525`. They are
+    /// only read from an answers file; the effective ports are stored in the node's data directory.
     #[serde(skip_serializing)]
     pub(super) ports: Vec<String>,
-    /// Encrypt the disk before anything is stored. Only an answer: what is in effect, the disk says.
+    /// Whether to encrypt the disk before any data is stored. This is only read from an answers
+    /// file; the disk itself shows whether it is encrypted.
     #[serde(skip_serializing)]
     pub(super) encrypt: bool,
 }
 
-/// How the machine is connected.
+/// The network configuration of the machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Network {
-    /// Name or hardware address of the interface; empty: every Ethernet interface.
+    /// The name or MAC address of the interface. Empty means every Ethernet interface.
     pub(super) interface: String,
-    /// Number of the VLAN that the cable carries tagged; left out: untagged.
+    /// The id of the tagged VLAN, or `None` for untagged traffic.
     pub(super) vlan: Option<u16>,
-    /// Address with prefix, such as `192.0.2.10/24`; empty: by DHCP.
+    /// The addresses with prefix lengths, such as `192.0.2.10/24`. Empty means DHCP.
     pub(super) addresses: Vec<String>,
-    /// Gateway; empty: none.
+    /// The default gateway, or empty for none.
     pub(super) gateway: String,
-    /// DNS servers; empty: those of DHCP.
+    /// The DNS servers. If empty, those from DHCP are used.
     pub(super) dns: Vec<String>,
 }
 
 impl Machine {
-    /// The settings in effect; defaults where there are none or they are damaged.
+    /// Loads the current settings, or the defaults if the file is missing or damaged.
     pub(super) fn load() -> Self {
         let text = std::fs::read_to_string(Path::new(STATE).join(FILE)).unwrap_or_default();
         toml::from_str(&text).unwrap_or_default()
     }
 
-    /// Keeps them.
     pub(super) fn save(&self) -> Result<()> {
         write_file(&Path::new(STATE).join(FILE), toml::to_string_pretty(self)?.as_bytes(), false)
     }
 
-    /// What is wrong with them: the field and what would be right.
+    /// Returns the first invalid field and a description of the expected value.
     pub(super) fn problem(&self) -> Option<(&'static str, &'static str)> {
         let network = &self.network;
         let word =
@@ -116,7 +115,7 @@ impl Machine {
         wrong.or_else(|| (!dns).then_some(("network.dns", "addresses")))
     }
 
-    /// Takes the table `machine` out of an answers file.
+    /// Removes the `machine` table from an answers file and validates it.
     pub(super) fn take(table: &mut toml::Table) -> Result<Option<Self>> {
         let Some(value) = table.remove("machine") else { return Ok(None) };
         let machine: Self = value.try_into().map_err(|error: toml::de::Error| {
@@ -133,7 +132,7 @@ pub(super) fn is_address(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok()
 }
 
-/// An address with the length of its network's prefix.
+/// Returns whether the text is an IP address with a prefix length.
 pub(super) fn is_network(text: &str) -> bool {
     let Some((address, prefix)) = text.split_once('/') else { return false };
     let most = if address.contains(':') { 128 } else { 32 };

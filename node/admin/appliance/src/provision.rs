@@ -1,8 +1,10 @@
-//! Answers that were offered to the machine: the first that is found is taken, each once until the node is set up.
+//! Provisioning from an answers file. Until the node is set up, the first file found is imported,
+//! and each distinct file is imported once.
 //!
-//! In this order: the systemd credential `posthouse.node` (SMBIOS or fw_cfg of a hypervisor), a volume labelled
-//! `POSTHOUSE`, a cloud-init NoCloud volume, the boot partition (editable on any PC after flashing). Where it can be
-//! written, the offer is overwritten and removed afterwards: it may hold passwords.
+//! The sources are tried in this order: the systemd credential `posthouse.node` (SMBIOS or fw_cfg
+//! from a hypervisor), a volume labelled `POSTHOUSE`, a cloud-init NoCloud volume, and the boot
+//! partition (which can be edited on any PC after flashing). If the source is writable, the file is
+//! overwritten and deleted afterwards because it may contain passwords.
 
 use std::{
     fs,
@@ -22,16 +24,16 @@ use super::{
     system::{self, Search, Volume},
 };
 
-/// Name of the credential.
+/// The name of the systemd credential.
 const CREDENTIAL: &str = "posthouse.node";
-/// Name of the file on a volume.
+/// The name of the answers file on a volume.
 const FILE: &str = "posthouse.toml";
-/// Labels of volumes with that file.
+/// The labels of volumes that may hold the answers file.
 const LABELS: [&str; 1] = ["POSTHOUSE"];
-/// Labels of cloud-init's NoCloud data source, and the file that it defines.
+/// The labels of cloud-init's NoCloud data source, and its user data file.
 const NO_CLOUD: [&str; 2] = ["cidata", "CIDATA"];
 const USER_DATA: &str = "user-data";
-/// A volume may need so long to be seen.
+/// The time that a volume may take to appear.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 struct Offer {
@@ -41,7 +43,7 @@ struct Offer {
     file: Option<PathBuf>,
 }
 
-/// Takes over what is offered to a node that is not set up. Returns where it was found.
+/// Imports an answers file if the node is not set up. Returns a description of its source.
 pub(super) fn take_over(data: &Path) -> Result<Option<String>> {
     let done = Path::new(STATE).join("provisioned");
     let set_up = super::node_config(data).is_ok_and(|config| !config.host.is_empty());
@@ -55,7 +57,7 @@ pub(super) fn take_over(data: &Path) -> Result<Option<String>> {
     if checked.machine.as_ref().is_some_and(|machine| machine.encrypt)
         && encryption::device().is_none()
     {
-        // the offer stays where it is, and is taken at the next start
+        // The file stays in place and is imported at the next boot.
         encryption::begin().with_context(named)?;
         println!("the disk is encrypted first: the machine starts again");
         return Ok(None);
@@ -68,15 +70,15 @@ pub(super) fn take_over(data: &Path) -> Result<Option<String>> {
     Ok(Some(source))
 }
 
-/// The first offer, apart from the one that was taken already: the node said what was wrong with it, and it may be there
-/// still, as a hypervisor's credential is.
+/// Returns the first answers file other than the one already imported. The node has already
+/// reported any errors in that one, and it may still be present, as a hypervisor credential is.
 fn find(taken: &str) -> Option<Offer> {
     let fresh = |offer: &Offer| mark(&offer.text) != taken;
     let first = credential().filter(fresh).or_else(|| volumes().filter(fresh));
     first.or_else(|| boot_partition().filter(fresh))
 }
 
-/// What tells one offer from another without keeping it.
+/// Returns a hash that identifies an answers file without storing its content.
 fn mark(text: &str) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
@@ -125,7 +127,7 @@ fn boot_partition() -> Option<Offer> {
     Some(Offer { source, text, wipe: None, file: Some(path) })
 }
 
-/// A file of bounded length.
+/// Reads a file up to the size limit for answers files.
 fn read(path: &Path) -> Option<String> {
     let mut text = String::new();
     let file = fs::File::open(path).ok()?;
@@ -133,8 +135,8 @@ fn read(path: &Path) -> Option<String> {
     Some(text.trim_start_matches('\u{feff}').to_owned())
 }
 
-/// The answers in user-data: all of it after a first line `#posthouse`, or the block under the key `posthouse` of a
-/// `#cloud-config`. Anything else is meant for somebody else.
+/// Extracts the answers from cloud-init user data: the whole text if its first line is
+/// `#posthouse`, or the `posthouse` block of a `#cloud-config`. Other user data is ignored.
 fn from_user_data(text: &str) -> Option<String> {
     match text.lines().next()?.trim_end() {
         "#posthouse" => Some(text.to_owned()),
@@ -146,24 +148,23 @@ fn from_user_data(text: &str) -> Option<String> {
                 .take_while(|line| line.trim().is_empty() || line.starts_with([' ', '\t']))
                 .map(str::trim_start)
                 .collect();
-            // so that lines keep their numbers
+            // Leading blank lines preserve the line numbers in error messages.
             Some("\n".repeat(before) + &block.join("\n"))
         }
         _ => None,
     }
 }
 
-/// Answers without a mistake that can be seen here.
+/// Answers that have passed all checks that are possible before the node starts.
 #[derive(Debug)]
 struct Checked {
     machine: Option<Machine>,
-    /// Those of the node, if there are any.
+    /// The answers for the node, if any.
     node: Option<String>,
 }
 
-/// Checks the answers.
 fn check(text: &str) -> Result<Checked> {
-    // what is wrong is told by line and key, never by quoting: there may be a password
+    // Errors give the line and key but never quote the text, which may contain a password.
     let mut table: toml::Table = toml::from_str(text).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
@@ -188,7 +189,7 @@ fn check(text: &str) -> Result<Checked> {
     Ok(Checked { machine, node })
 }
 
-/// Puts answers where the node's first start looks.
+/// Stores the answers where the node reads them on its first start.
 fn accept(data: &Path, answers: Checked) -> Result<()> {
     fs::create_dir_all(data)?;
     let user = nix::unistd::User::from_name("posthouse")?.context("there is no user posthouse")?;
@@ -196,7 +197,7 @@ fn accept(data: &Path, answers: Checked) -> Result<()> {
     if let Some(machine) = answers.machine {
         machine.save()?;
         if !machine.ports.is_empty() {
-            // as the owner of the folder
+            // The command runs as the owner of the data directory.
             let folder = data.to_str().context("the data folder has a strange name")?;
             let ports: Vec<&str> = machine.ports.iter().map(String::as_str).collect();
             system::run(PROGRAM, &[&["ports", "--data", folder], &ports[..]].concat())?;
@@ -209,11 +210,12 @@ fn accept(data: &Path, answers: Checked) -> Result<()> {
     Ok(())
 }
 
-/// Puts answers into the node's folder. The folder is the node's: what may lie there as a link is replaced, not followed.
+/// Writes the answers file into the data directory. The node controls that directory, so a symbolic
+/// link there is replaced, not followed.
 fn put(data: &Path, text: &str) -> Result<fs::File> {
     let path = data.join(ANSWERS_FILE);
     if path.symlink_metadata().is_ok() {
-        // an older offer; that it could not be overwritten is no reason against the new one
+        // A failure to overwrite an older file does not prevent writing the new one.
         let _ = erase(&path);
     }
     let mut file = fs::OpenOptions::new()
@@ -227,13 +229,15 @@ fn put(data: &Path, text: &str) -> Result<fs::File> {
     Ok(file)
 }
 
-/// Checks names and types, and names the key of what is wrong: its line in the text is not known any more.
+/// Checks keys and types. Errors name the key, because line numbers are not available at this
+/// stage.
 fn typed(table: toml::Table) -> Result<()> {
     let checked: Result<Answers, toml::de::Error> = table.try_into();
     checked.map(drop).map_err(|error| anyhow::anyhow!("{}", without_values(error.message())))
 }
 
-/// An error of the parser without what was written in the file: of a wrong value only what would be right is told.
+/// Removes file content from a parser error. For an invalid value, only the expected value is
+/// reported.
 pub(super) fn without_values(message: &str) -> String {
     const QUOTING: [&str; 4] =
         ["invalid type", "invalid value", "invalid length", "unknown variant"];
@@ -246,7 +250,7 @@ pub(super) fn without_values(message: &str) -> String {
     }
 }
 
-/// People whose passwords would be made, and shown to nobody.
+/// Returns the users whose passwords would be generated and never shown to anyone.
 fn without_password(answers: &Answers) -> impl Iterator<Item = String> {
     let users = answers.users.iter().enumerate();
     let users = users.map(|(position, user)| (format!("users[{position}]"), user));

@@ -1,11 +1,12 @@
-//! A QR code in a terminal.
+//! Renders a QR code on a terminal.
 
 use qrcode::{Color, EcLevel, QrCode};
 
-/// Light modules around the code that readers need.
+/// The width in modules of the light border that scanners need.
 const QUIET: usize = 2;
 
-/// The code as lines, two modules high a line. Dark modules are the terminal's dark background.
+/// Renders the code with two rows of modules per line. Dark modules use the terminal's dark
+/// background.
 pub(super) fn lines(text: &str) -> Vec<String> {
     let Ok(code) = QrCode::with_error_correction_level(text, EcLevel::L) else { return Vec::new() };
     let width = code.width();

@@ -1,4 +1,4 @@
-//! Calls of the system's own tools, and small facts about the machine.
+//! Runs system tools and reads basic information about the machine.
 
 use std::{
     io::Read,
@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-/// Runs a tool and returns what it wrote; an error has what it wrote as error.
+/// Runs a tool and returns its standard output. The error contains its standard error.
 pub(super) fn output(program: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(program)
         .args(arguments)
@@ -24,34 +24,34 @@ pub(super) fn output(program: &str, arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Runs a tool for its effect.
+/// Runs a tool and discards its output.
 pub(super) fn run(program: &str, arguments: &[&str]) -> Result<()> {
     output(program, arguments).map(drop)
 }
 
-/// Runs a tool in this terminal; true if it ended well. Questions and errors are for whoever stands there, and not for the
-/// journal, where those of the console itself go.
+/// Runs a tool on this terminal and returns whether it succeeded. Its prompts and errors go to the
+/// user, not to the journal, which receives the console's own standard error.
 pub(super) fn interactive(program: &str, arguments: &[&str]) -> Result<bool> {
     let terminal = std::io::stdout().as_fd().try_clone_to_owned()?;
     let status = Command::new(program).args(arguments).stderr(terminal).status();
     Ok(status.with_context(|| format!("{program} cannot be run"))?.success())
 }
 
-/// The value of a word of the kernel's command line.
+/// Returns the value of a kernel command line parameter.
 pub(super) fn kernel_parameter(name: &str) -> Option<String> {
     let line = std::fs::read_to_string("/proc/cmdline").ok()?;
     let mut words = line.split_whitespace().filter_map(|word| word.split_once('='));
     words.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
 }
 
-/// A value of what the initial file system noted about this start: `disk`, `slot`.
+/// Returns a value that the initramfs recorded for this boot, such as `disk` or `slot`.
 pub(super) fn boot_fact(name: &str) -> Option<String> {
     let text = std::fs::read_to_string(Path::new(super::RUNTIME).join("boot")).ok()?;
     let mut lines = text.lines().filter_map(|line| line.split_once('='));
     lines.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
 }
 
-/// The gateway of the first default route of version 4.
+/// Returns the gateway of the first IPv4 default route.
 pub(super) fn gateway() -> Option<IpAddr> {
     let routes = output("ip", &["-4", "route", "show", "default"]).ok()?;
     let mut words = routes.split_whitespace();
@@ -59,7 +59,7 @@ pub(super) fn gateway() -> Option<IpAddr> {
     words.next()?.parse().ok()
 }
 
-/// Ethernet interfaces by name, with their hardware addresses.
+/// Returns the Ethernet interfaces with their MAC addresses, sorted by name.
 pub(super) fn interfaces() -> Vec<(String, String)> {
     let Ok(entries) = std::fs::read_dir("/sys/class/net") else { return Vec::new() };
     let mut all: Vec<_> = entries
@@ -74,8 +74,8 @@ pub(super) fn interfaces() -> Vec<(String, String)> {
     all
 }
 
-/// Lets the initial file system make the data partition anew, when nothing is in use, and starts the machine again.
-/// `how`: `plain` or `encrypted`.
+/// Reboots and has the initramfs recreate the data partition while it is not in use. `mode` is
+/// `plain` or `encrypted`.
 pub(super) fn renew_data(how: &str) -> Result<()> {
     let folder = Path::new(super::ESP).join("posthouse");
     posthouse_datadir::write_file(
@@ -86,25 +86,25 @@ pub(super) fn renew_data(how: &str) -> Result<()> {
     end("reboot")
 }
 
-/// Starts the machine again or turns it off, in good order.
+/// Cleanly reboots or powers off the machine.
 pub(super) fn end(verb: &str) -> Result<()> {
     nix::unistd::sync();
     run("systemctl", &["--no-block", verb])
 }
 
-/// How long a device may take to say what is on it. One that hangs must not hold up the start of the machine.
+/// The timeout for probing a device. A hung device must not delay the boot indefinitely.
 const PROBE: Duration = Duration::from_secs(10);
-/// How often it is looked whether it has.
+/// The interval between checks for a finished probe.
 const PROBE_LOOK: Duration = Duration::from_millis(20);
 
-/// Devices that may hold a volume: not the disk that this machine was started from, and nothing that is made of others.
+/// Returns the devices that may hold a volume, excluding the boot disk and virtual block devices.
 fn devices() -> Vec<String> {
     let own = boot_fact("disk").unwrap_or("/dev/none".to_owned()).replace("/dev/", "/");
     let entries = std::fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
     let device = |entry: std::fs::DirEntry| {
         let place = entry.path().canonicalize().ok()?.to_str()?.to_owned();
         let size = std::fs::read_to_string(entry.path().join("size")).ok()?;
-        // a partition is below its disk
+        // In sysfs, a partition is a subdirectory of its disk.
         let is_own = place.ends_with(&own) || place.contains(&format!("{own}/"));
         let other = !is_own && !place.contains("/virtual/block/") && size.trim() != "0";
         other.then(|| format!("/dev/{}", entry.file_name().to_string_lossy()))
@@ -114,7 +114,8 @@ fn devices() -> Vec<String> {
     all
 }
 
-/// What `tool` prints about each device, or `None` if it took too long. All are asked at once.
+/// Runs `tool` on all devices concurrently. Returns the output for each device, or `None` if it
+/// timed out.
 fn asked(
     devices: Vec<String>,
     tool: impl Fn(&str) -> Command,
@@ -130,12 +131,12 @@ fn asked(
     children.into_iter().map(|(device, child)| (device, printed(child, end))).collect()
 }
 
-/// What a process has printed that ends in time; another one is killed.
+/// Returns the output of a process, or kills the process if it does not exit by the deadline.
 fn printed(mut child: Child, end: Instant) -> Option<String> {
     while let Ok(None) = child.try_wait() {
         if Instant::now() >= end {
             let _ = child.kill();
-            // the kernel may keep it until the device answers
+            // The process may stay blocked in the kernel until the device responds.
             std::thread::spawn(move || child.wait());
             return None;
         }
@@ -146,10 +147,10 @@ fn printed(mut child: Child, end: Instant) -> Option<String> {
     Some(text.trim().to_owned())
 }
 
-/// A search for volumes.
+/// Finds volumes by label.
 #[derive(Debug, Default)]
 pub(super) struct Search {
-    /// Devices that did not answer, and are not asked again.
+    /// The devices that timed out, which are not probed again.
     silent: Vec<String>,
 }
 
@@ -160,7 +161,7 @@ impl Search {
         devices.retain(|device| !self.silent.contains(device));
         let blkid = |device: &str| {
             let mut blkid = Command::new("blkid");
-            // without its cache: what it remembers may be gone
+            // The blkid cache is bypassed because it may be stale.
             blkid.args(["-c", "/dev/null", "-o", "value", "-s", "LABEL", device]);
             blkid
         };
@@ -179,7 +180,7 @@ impl Search {
     }
 }
 
-/// A volume that is mounted while this value lives.
+/// A volume that is unmounted on drop.
 pub(super) struct Volume {
     folder: std::path::PathBuf,
     device: String,
@@ -190,18 +191,18 @@ impl Volume {
         let folder = Path::new(super::RUNTIME).join("volume");
         std::fs::create_dir_all(&folder).ok()?;
         let target = folder.to_str()?;
-        // left over by a console that was interrupted
+        // An interrupted console may have left a volume mounted.
         let _ = run("umount", &[target]);
         run("mount", &["-o", "ro,nosuid,nodev,noexec", device, target]).ok()?;
         Some(Self { folder, device: device.to_owned() })
     }
 
-    /// Where its files are.
+    /// Returns the mount point.
     pub(super) fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Lets files be written.
+    /// Remounts the volume read-write.
     pub(super) fn make_writable(&self) -> Result<()> {
         let target = self.folder.to_str().unwrap_or_default();
         run("mount", &["-o", "remount,rw,nosuid,nodev,noexec", &self.device, target])

@@ -1,4 +1,5 @@
-//! Updates: a signed release into the slot that does not run, tried, and kept only if it works.
+//! A/B updates. A signed release is written to the inactive slot, booted on trial, and kept only if
+//! it passes the health checks.
 
 mod boot;
 mod bundle;
@@ -21,12 +22,12 @@ use super::system;
 
 pub(super) use trial::prepare as prepare_trial;
 
-/// Keys whose updates this release trusts.
+/// The directory of the update signing keys that this release trusts.
 const KEYS: &str = "/usr/share/posthouse/update-keys";
-/// How files with updates end.
+/// The file name suffix of update bundles.
 pub(super) const SUFFIX: &str = ".update";
 
-/// `posthouse update`.
+/// Manage appliance updates.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -34,70 +35,71 @@ Examples:
   posthouse update install https://updates.example.test/posthouse-1.1.0.update
   posthouse update status")]
 pub enum UpdateCommand {
-    /// Write a signed update to the slot that does not run; it is tried at the next start.
+    /// Write a signed update to the inactive slot. It is tested at the next boot.
     Install {
-        /// File or URL.
+        /// The path or URL of the update.
         source: String,
-        /// Start the machine again afterwards.
+        /// Reboot after installing.
         #[arg(long)]
         restart: bool,
     },
-    /// Releases on this machine, and how the last update came out.
+    /// Show the installed releases and the result of the last update.
     Status,
-    /// Go back to the other release, and start the machine again.
+    /// Roll back to the other release and reboot.
     Revert,
-    /// Judge the release that runs, if it is on trial.
+    /// Run the health checks for the running release, if it is on trial.
     #[command(hide = true)]
     Trial,
-    /// Answer the node, which asks through stdin and listens to stdout.
+    /// Handle one request from the node on stdin and stdout.
     #[command(hide = true)]
     Answer,
-    /// Make an update out of a folder with the parts of a release.
+    /// Build an update from a directory that contains the parts of a release.
     #[command(hide = true)]
     Pack {
-        /// The folder.
+        /// The directory with the parts.
         folder: PathBuf,
-        /// Its version.
+        /// The version of the release.
         #[arg(long)]
         release: String,
-        /// Time of its commit.
+        /// The commit time of the release.
         #[arg(long, default_value_t = 0)]
         built: i64,
-        /// Key to sign with.
+        /// The signing key.
         #[arg(long)]
         key: PathBuf,
-        /// The update.
+        /// The update file to write.
         #[arg(long)]
         output: PathBuf,
     },
-    /// Sign a file, such as the list of hashes of a release; the signature is put beside it.
+    /// Sign a file, such as the checksums of a release. The signature is written next to the file.
     #[command(hide = true)]
     Sign {
-        /// The file.
+        /// The file to sign.
         path: PathBuf,
-        /// Key to sign with.
+        /// The signing key.
         #[arg(long)]
         key: PathBuf,
     },
-    /// Make a key to sign updates with; the public one is put beside it.
+    /// Generate an update signing key. The public key is written next to it.
     #[command(hide = true)]
     NewKey {
-        /// The secret key.
+        /// The path of the private key.
         path: PathBuf,
     },
 }
 
-/// The release that runs, by the kernel's command line, which the verified root belongs to.
+/// Returns the version of the running release from the kernel command line, which also identifies
+/// the verified root file system.
 pub(super) fn running() -> Option<String> {
     system::kernel_parameter("posthouse.version")
 }
 
-/// Whether the release that runs is being tried.
+/// Returns whether the running release is on trial.
 pub(super) fn on_trial() -> bool {
     running().is_some_and(|running| Boot::of_machine().on_trial(&running).unwrap_or(false))
 }
 
-/// Runs a command.
+/// Runs a `posthouse update` command.
 pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<()> {
     match command {
         UpdateCommand::Install { source, restart } => {
@@ -125,7 +127,8 @@ pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<
     }
 }
 
-/// Installs from a file or URL; `tell` hears how far it is. Returns the version.
+/// Installs an update from a file or URL and returns its version. `on_progress` receives progress
+/// messages.
 pub(super) async fn install(
     source: String,
     mut tell: impl FnMut(&str) + Send + 'static,
@@ -137,7 +140,7 @@ pub(super) async fn install(
             install::install(&mut reader, &mut tell)
         });
         let installed = work.await?;
-        // what the transfer says is the cause of what the reader saw
+        // A download error is the root cause of any error that the installer saw.
         return match (installed, transfer.await?) {
             (Err(_), Err(cause)) => Err(cause),
             (installed, _) => installed,
@@ -151,13 +154,13 @@ pub(super) async fn install(
     work.await?
 }
 
-/// Lets the other release be started from now on.
+/// Makes the other release the boot default and returns its version.
 pub(super) fn revert(data: &Path) -> Result<String> {
     let running = running().context(NoUpdates::BY_HAND)?;
     let boot = Boot::of_machine();
     let other = boot.other(&running);
     let other = other.context("there is no other release on this machine that was ever good")?;
-    // a node whose data cannot be read is what people go back for
+    // Unreadable node data does not block the rollback, because it is a typical reason for one.
     let agreed = Layout::existing(data)
         .ok()
         .and_then(|layout| posthouse_directory::agreed_level(&layout.domain()).ok());
@@ -168,7 +171,7 @@ pub(super) fn revert(data: &Path) -> Result<String> {
     Ok(other)
 }
 
-/// The state of updates as lines.
+/// Returns the update status as lines of text.
 pub(super) fn describe() -> Vec<String> {
     let running = running().unwrap_or_else(|| "not an appliance".to_owned());
     let mut lines = vec![format!("Running     {running}")];
@@ -181,12 +184,12 @@ pub(super) fn describe() -> Vec<String> {
     lines
 }
 
-/// Leaves only one release on a boot partition, as the good one.
+/// Removes all releases but one from a boot partition, and marks that one as good.
 pub(super) fn keep_only(esp: &Path, version: &str) -> Result<()> {
     Boot::new(esp, true).keep_only(version)
 }
 
-/// The line about an update that was taken back, if the last one was.
+/// Returns a warning if the last update was rolled back.
 pub(super) fn warning() -> Option<String> {
     let last = State::load().last.filter(|last| !last.kept)?;
     Some(format!("The update to {} was taken back: {}", last.version, last.reason))

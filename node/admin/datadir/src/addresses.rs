@@ -1,8 +1,8 @@
-//! Under which addresses others find this machine.
+//! The addresses at which other hosts can reach this machine.
 
 use std::net::{IpAddr, SocketAddr};
 
-/// Addresses of the machine that others could reach, those of version 4 first.
+/// Returns the machine's addresses, IPv4 first, excluding loopback and link-local ones.
 pub fn addresses() -> Vec<IpAddr> {
     let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
     let address = |interface: nix::ifaddrs::InterfaceAddress| {
@@ -21,7 +21,7 @@ pub fn addresses() -> Vec<IpAddr> {
     all
 }
 
-/// Where browsers find a port of this machine.
+/// Returns the HTTPS URL for an address and port.
 pub fn url(address: IpAddr, port: u16) -> String {
     format!("https://{}/", SocketAddr::new(address, port))
 }

@@ -1,4 +1,4 @@
-//! The command line's way to the admin API of the node on this machine.
+//! The client that the command line uses to call the admin API of the local node.
 
 use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -21,10 +21,9 @@ use tokio::{net::TcpStream, task::JoinHandle};
 
 use crate::{Layout, Port, tls};
 
-/// Largest answer in bytes.
 const MAX_ANSWER: usize = 64 << 20;
 
-/// A client of the node that runs on a data folder.
+/// A client for the node that runs on a data directory.
 pub struct Client {
     address: SocketAddr,
     token: String,
@@ -32,11 +31,11 @@ pub struct Client {
 }
 
 impl Client {
-    /// The node of this data folder.
+    /// Creates a client for the node that uses this data directory.
     pub fn of(data: &Path) -> Result<Self> {
         let layout = Layout::existing(data)?;
         let addresses = addresses(&layout)?;
-        // the same answers there, where the first cannot be had
+        // The HTTPS port serves the same API if the admin port is unavailable.
         let address = *[Port::Admin, Port::Https]
             .iter()
             .find_map(|port| addresses.get(port))
@@ -47,7 +46,7 @@ impl Client {
         Ok(Self { address, token, tls: tls_client(&layout.tls())? })
     }
 
-    /// Calls the API: path below `/api/v1/`.
+    /// Calls the API with JSON. `path` is relative to `/api/v1/`.
     pub async fn call(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
         let body = body.map(serde_json::to_vec).transpose()?.unwrap_or_default();
         let bytes = self.send(method, path, "application/json", body).await?;
@@ -57,7 +56,7 @@ impl Client {
         serde_json::from_slice(&bytes).context("the node's answer is not JSON")
     }
 
-    /// Sends `body` of media type `kind` to a path below the API and returns the answer as bytes.
+    /// Sends `body` with the given content type to an API path and returns the response body.
     pub async fn send(
         &self,
         method: Method,
@@ -68,7 +67,7 @@ impl Client {
         self.request(method, &format!("{API_PREFIX}/{path}"), kind, body).await
     }
 
-    /// Hands the bytes at a path below the API to `take`, as they come.
+    /// Downloads an API path and passes each chunk to `on_chunk` as it arrives.
     pub async fn download(
         &self,
         path: &str,
@@ -96,7 +95,8 @@ impl Client {
         collect(answer, &driver).await
     }
 
-    /// The head of the answer, and what drives the connection while its body is read.
+    /// Sends a request. Returns the response head and the task that drives the connection while the
+    /// body is read.
     async fn answer(
         &self,
         method: Method,
@@ -125,7 +125,7 @@ impl Client {
     }
 }
 
-/// The whole answer, or the problem that it tells.
+/// Returns the whole response body, or the error that it describes.
 async fn collect(
     answer: Response<Incoming>,
     driver: &JoinHandle<hyper::Result<()>>,
@@ -137,9 +137,11 @@ async fn collect(
     if status.is_success() { Ok(bytes) } else { Err(problem(status, &bytes)) }
 }
 
-/// Whether the node says within `patience` that it is ready: it serves and its groups have leaders.
+/// Checks that the node reports readiness within `timeout`: it is serving and its groups have
+/// leaders.
 ///
-/// A full disk is ignored: the update trial uses this check, and rolling back a release would not free any space.
+/// A full disk is ignored: the update trial uses this check, and rolling back a release would not
+/// free any space.
 pub async fn ready(layout: &Layout, patience: Duration) -> Result<()> {
     let client = Client::of(&layout.data)?;
     let answer = client.request(Method::GET, "/readyz?exclude=disk", "text/plain", Vec::new());
@@ -147,7 +149,7 @@ pub async fn ready(layout: &Layout, patience: Duration) -> Result<()> {
     answer.map_err(|_| anyhow!("it takes connections and does not answer"))?.map(drop)
 }
 
-/// Where the services of the running node listen.
+/// Returns the listening addresses of the running node.
 pub fn addresses(layout: &Layout) -> Result<BTreeMap<Port, SocketAddr>> {
     let path = layout.addresses();
     let text = fs::read_to_string(&path).with_context(|| {
@@ -156,11 +158,11 @@ pub fn addresses(layout: &Layout) -> Result<BTreeMap<Port, SocketAddr>> {
     serde_json::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
 }
 
-/// What the node did not do, in words.
+/// An error response from the node.
 #[derive(Debug)]
 pub struct Refused {
     text: String,
-    /// The field that is wrong or missing; empty if it is none.
+    /// The invalid or missing field, or empty if the error concerns no field.
     pub field: String,
 }
 
@@ -172,13 +174,13 @@ impl std::fmt::Display for Refused {
     }
 }
 
-/// A problem document (RFC 9457) in words.
+/// Converts a problem document (RFC 9457) into an error.
 fn problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
     let value: Value = serde_json::from_slice(bytes).unwrap_or(Value::Null);
     let text = |name: &str| value.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
     let words = match (text("message"), text("remedy")) {
         (message, _) if message.is_empty() => {
-            // what is not from the API is a few plain lines: `/readyz`
+            // Endpoints outside the API, such as `/readyz`, respond with a few lines of plain text.
             let lines: Vec<_> = std::str::from_utf8(bytes).unwrap_or("").lines().collect();
             match lines.is_empty() {
                 true => format!("the node answered {status}"),
@@ -191,7 +193,7 @@ fn problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
     Refused { text: words, field: text("field") }.into()
 }
 
-/// TLS that trusts exactly the certificates in the node's own folder.
+/// Returns a TLS configuration that trusts only the certificates in the node's TLS directory.
 pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
     let mut trusted = Vec::new();
     for name in [tls::OWN.0, tls::CUSTOM.0, tls::SHARED.0] {
@@ -212,7 +214,7 @@ pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
     Ok(Arc::new(config))
 }
 
-/// Trusts these certificates and no other, whatever they are called.
+/// Trusts exactly these certificates, regardless of their names.
 #[derive(Debug)]
 struct Pinned {
     trusted: Vec<CertificateDer<'static>>,

@@ -1,4 +1,4 @@
-//! `node.toml`: what differs from node to node. Everything else is in the replicated settings.
+//! `node.toml`, the per-node configuration. All other settings are replicated.
 
 use std::{fs, net::SocketAddr, path::Path};
 
@@ -8,41 +8,41 @@ use serde::{Deserialize, Serialize};
 
 use crate::files::write_file;
 
-/// A service that listens.
+/// A service with a listening port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, PartialOrd, Ord)]
 #[serde(rename_all = "lowercase")]
 pub enum Port {
-    /// Receiving from other servers.
+    /// SMTP for mail from other servers.
     Smtp,
-    /// Submission with TLS from the start.
+    /// Submission with implicit TLS.
     Submissions,
     /// Submission with STARTTLS.
     Submission,
     /// IMAP with STARTTLS.
     Imap,
-    /// IMAP with TLS from the start.
+    /// IMAP with implicit TLS.
     Imaps,
     /// POP3 with STLS.
     Pop3,
-    /// POP3 with TLS from the start.
+    /// POP3 with implicit TLS.
     Pop3s,
-    /// Mail rules of users (ManageSieve), with STARTTLS.
+    /// ManageSieve with STARTTLS.
     Sieve,
-    /// Address book with StartTLS.
+    /// The LDAP address book with StartTLS.
     Ldap,
-    /// Address book with TLS from the start.
+    /// The LDAP address book with implicit TLS.
     Ldaps,
-    /// Sends browsers to HTTPS.
+    /// HTTP, which redirects browsers to HTTPS.
     Http,
-    /// Pages.
+    /// The web UI.
     Https,
     /// Administration and set-up.
     Admin,
-    /// Other nodes of the cluster.
+    /// Connections from other nodes of the cluster.
     Nodes,
 }
 
-/// The one table of ports: service, name, number on an appliance, number above which loopback ports lie.
+/// The service, its name, its standard port and its port in the loopback profile.
 const PORTS: &[(Port, &str, u16, u16)] = &[
     (Port::Smtp, "smtp", 25, 2525),
     (Port::Submissions, "submissions", 465, 2465),
@@ -61,61 +61,61 @@ const PORTS: &[(Port, &str, u16, u16)] = &[
 ];
 
 impl Port {
-    /// Its name in `node.toml` and in output.
+    /// Returns the name used in `node.toml` and in output.
     pub fn name(self) -> &'static str {
         PORTS.iter().find(|row| row.0 == self).map_or("", |row| row.1)
     }
 
-    /// All of them.
     pub fn all() -> impl Iterator<Item = Self> {
         PORTS.iter().map(|row| row.0)
     }
 }
 
-/// Where services listen when `node.toml` does not say.
+/// The default listening addresses, for services that `node.toml` does not configure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Profile {
     /// The well-known ports on all addresses.
     #[default]
     Standard,
-    /// Unprivileged ports on 127.0.0.1, for a trial.
+    /// Unprivileged ports on 127.0.0.1, for evaluation.
     Loopback,
-    /// Free ports on 127.0.0.1, for tests; see `addresses.json` in the data folder.
+    /// Ephemeral ports on 127.0.0.1, for tests; see `addresses.json` in the data directory.
     Free,
 }
 
-/// What differs from node to node.
+/// The per-node configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// Number of this node in the cluster.
+    /// The id of this node in the cluster.
     #[serde(default = "first_node")]
     pub id: u64,
-    /// Host name as clients know it. Empty until set-up.
+    /// The host name that clients use. It is empty until set-up.
     #[serde(default)]
     pub host: String,
-    /// Site that the node stands in.
+    /// The site where the node is located.
     #[serde(default = "main_site")]
     pub site: String,
-    /// Which ports where nothing else is said.
+    /// The default ports for services that are not in `listen`.
     #[serde(default)]
     pub profile: Profile,
-    /// Addresses of single services; an empty list turns a service off.
+    /// The listening addresses of individual services. An empty list disables a service.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub listen: std::collections::BTreeMap<Port, Vec<SocketAddr>>,
-    /// Addresses (`host:port`) under which other nodes reach this one; left out: the host name and the
-    /// addresses that it listens on.
+    /// The addresses (`host:port`) at which other nodes reach this one. The default is the host
+    /// name and the listening addresses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub advertise: Vec<String>,
-    /// Highest level of commands that this node takes part in, to try an update or to hold it back: as an older
-    /// program does. Left out: what the program knows.
+    /// The highest cluster level that this node advertises, as if it ran an older release. It is
+    /// used to test or hold back an update. The default is the highest level that the binary
+    /// supports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_level: Option<u32>,
-    /// The same for one start, of a release on trial: nothing that is kept.
+    /// A level limit for a release on trial. It applies to one start and is never saved.
     #[serde(skip)]
     pub trial_level: Option<u32>,
-    /// DNS server to ask for mail exchangers; left out: the system's.
+    /// The DNS server for MX lookups. The default is the system resolver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<SocketAddr>,
 }
@@ -145,10 +145,10 @@ impl Default for NodeConfig {
 }
 
 impl NodeConfig {
-    /// Its name in the data folder.
+    /// The name of the file in the data directory.
     pub const FILE: &str = "node.toml";
 
-    /// Reads the file of a data folder; defaults where there is none.
+    /// Loads the configuration from a data directory, or the defaults if the file does not exist.
     pub fn load(data: &Path) -> Result<Self> {
         let path = data.join(Self::FILE);
         match fs::read_to_string(&path) {
@@ -160,18 +160,18 @@ impl NodeConfig {
         }
     }
 
-    /// Writes the file: the old one or the new one is there after a crash.
+    /// Writes the file atomically.
     pub fn save(&self, data: &Path) -> Result<()> {
         write_file(&data.join(Self::FILE), toml::to_string_pretty(self)?.as_bytes(), false)
     }
 
-    /// Highest level that this node takes part in.
+    /// Returns the highest cluster level that this node advertises.
     pub fn level(&self) -> u32 {
         let most = [self.max_level, self.trial_level].into_iter().flatten().min();
         most.map_or(LEVEL, |most| most.clamp(1, LEVEL))
     }
 
-    /// Where each service listens.
+    /// Returns the listening addresses of all services.
     pub fn addresses(&self) -> Vec<(Port, SocketAddr)> {
         let mut all = Vec::new();
         for (port, _, standard, loopback) in PORTS {

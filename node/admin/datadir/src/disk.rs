@@ -1,9 +1,9 @@
-//! What a node and its console say of the room that is left.
+//! The low disk space threshold that the node and its console share.
 
-/// Free part of a disk, in percent, below which there is a warning.
+/// The percentage of free space below which a warning is shown.
 const WARNING: u64 = 10;
 
-/// Whether so few of a disk's bytes are free that somebody should know.
+/// Returns whether free space is low enough to warn about.
 pub fn nearly_full(free: u64, total: u64) -> bool {
     free.saturating_mul(100) < total.saturating_mul(WARNING)
 }

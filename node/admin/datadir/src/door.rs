@@ -1,72 +1,74 @@
-//! What the node asks the appliance around it about updates, and what it is answered.
+//! The protocol with which the node requests updates from the appliance.
 //!
-//! The node is a process without rights: it asks at a socket, and systemd starts a process with rights for each question.
+//! The node is unprivileged. It connects to a socket, and systemd starts a privileged process for
+//! each request.
 //!
-//! A question is one line of JSON, for [`Question::Check`] and [`Question::Install`] followed by the update; answers are
-//! lines of JSON, the last of which is neither [`Answer::Told`] nor followed by anything.
+//! A request is one line of JSON, followed by the update for [`UpdateRequest::Check`] and
+//! [`UpdateRequest::Install`]. Responses are lines of JSON: any number of
+//! [`UpdateResponse::Progress`] lines, and then one final response.
 
 use serde::{Deserialize, Serialize};
 
-/// Where systemd listens for the node (`posthouse-update.socket`).
+/// The socket on which systemd listens for the node (`posthouse-update.socket`).
 pub const SOCKET: &str = "/run/posthouse/update.sock";
-/// What the node may ask.
+/// A request from the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Question {
-    /// Which releases are here, and how the last update came out?
+    /// Returns the installed releases and the result of the last update.
     Releases,
-    /// Whose is the update that begins with what follows?
+    /// Verifies the signed manifest that follows and returns its version.
     Check,
-    /// Write the update that follows to the slot that does not run.
+    /// Writes the update that follows to the inactive slot.
     Install,
-    /// Start the machine again.
+    /// Reboots the machine.
     Restart,
-    /// Go back to the other release, and start the machine again.
+    /// Rolls back to the other release and reboots.
     Revert,
 }
 
-/// What it is answered.
+/// A response from the appliance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// How far it is; more follows.
+    /// A progress message. Further responses follow.
     Told(String),
-    /// To [`Question::Releases`].
+    /// The response to [`UpdateRequest::Releases`].
     Releases(Releases),
-    /// The version that was checked, written, or that starts now.
+    /// The version that was verified, was written, or is about to boot.
     Version(String),
-    /// It was not done; why.
+    /// The request failed for the given reason.
     Failed(String),
 }
 
-/// Releases of a machine.
+/// The releases on a machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Releases {
-    /// The one that runs.
+    /// The running release.
     pub running: String,
-    /// Whether it is on trial.
+    /// Whether the running release is on trial.
     pub on_trial: bool,
-    /// One that was written and is tried at the next start; empty: none.
+    /// The release that will be tested at the next boot, or empty if there is none.
     pub written: String,
-    /// All, with their states in words.
+    /// All installed releases, each with a description of its state.
     pub installed: Vec<(String, String)>,
-    /// How the last update came out.
+    /// The result of the last update.
     pub last: Option<Outcome>,
 }
 
-/// How an update came out.
+/// The result of an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// The release.
+    /// The version of the update.
     pub version: String,
-    /// Whether it was kept.
+    /// Whether the update was confirmed.
     pub kept: bool,
-    /// Why not.
+    /// The reason for the rollback.
     pub reason: String,
 }
 
 impl Outcome {
-    /// As a sentence.
+    /// Describes the result in one sentence.
     pub fn in_words(&self) -> String {
         match self.kept {
             true => format!("Last update {} was kept", self.version),

@@ -1,4 +1,4 @@
-//! Getting an update from a URL. What comes is signed, so an unencrypted server is as good as any.
+//! Downloads an update from a URL. Updates are signed, so plain HTTP is acceptable.
 
 use std::{
     io::{self, Read},
@@ -12,15 +12,13 @@ use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 
 use crate::web_client::{self, Reach};
 
-/// How often a server may send somewhere else.
 const MAX_REDIRECTS: usize = 5;
-/// How long a server may be silent.
+/// The maximum time to wait for data from the server.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long all of it may take: an update over a slow line.
+/// The timeout of the whole download, which allows for a slow connection.
 const TOTAL: Duration = Duration::from_secs(4 * 3600);
-/// Pieces on their way.
 const PIECES: usize = 8;
-/// Begins to fetch. What comes is read from the first, how it ended is told by the second.
+/// Starts a download. Returns a reader for the data and a task that yields the final result.
 pub async fn open(url: &str, reach: Reach) -> Result<(Pieces, JoinHandle<Result<()>>)> {
     let mut url: Uri = url.parse().context("this is not a URL")?;
     ensure!(
@@ -55,7 +53,7 @@ fn target(from: &Uri, answer: &Response<Incoming>) -> Result<Uri> {
     let path = location.starts_with('/') && !location.starts_with("//");
     ensure!(known || path, "the server sends to what is neither a URL nor a path");
     if to.authority().is_some() {
-        // who asked for protection gets it to the end
+        // A redirect must not downgrade HTTPS to HTTP.
         ensure!(
             from.scheme_str() != Some("https") || to.scheme_str() == Some("https"),
             "the server sends to an unprotected place"
@@ -77,14 +75,14 @@ async fn transfer(mut body: Incoming, pieces: mpsc::Sender<Bytes>) -> Result<()>
         let frame = timeout(PATIENCE, body.frame()).await.context("the server fell silent")?;
         let Some(frame) = frame else { return Ok(()) };
         let Ok(data) = frame.context("the transfer broke off")?.into_data() else { continue };
-        // whoever reads has had enough
+        // The reader has been dropped.
         if pieces.send(data).await.is_err() {
             return Ok(());
         }
     }
 }
 
-/// What has come, as something to read outside of the runtime's threads.
+/// A blocking reader for the downloaded data, for use outside the async runtime.
 pub struct Pieces {
     receiver: mpsc::Receiver<Bytes>,
     current: Bytes,

@@ -1,4 +1,4 @@
-//! Files that are written whole, read with care, and removed for good.
+//! Atomic file writes, safe reads of untrusted files, and secure deletion.
 
 use std::{
     fs,
@@ -10,7 +10,8 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use nix::fcntl::OFlag;
 
-/// Writes a file whole or not at all, and syncs it and its folder. `private`: only the owner can read it.
+/// Writes a file atomically, and syncs it and its directory. If `private` is set, only the owner
+/// can read the file.
 pub fn write_file(path: &Path, content: &[u8], private: bool) -> Result<()> {
     let new = path.with_extension("new");
     let write = || -> std::io::Result<()> {
@@ -25,11 +26,11 @@ pub fn write_file(path: &Path, content: &[u8], private: bool) -> Result<()> {
     write().with_context(|| format!("{} cannot be written", path.display()))
 }
 
-/// Longest file that is read from a folder of the node, in bytes.
+/// The maximum number of bytes read from a file that the node controls.
 pub const MAX_UNTRUSTED: u64 = 1 << 20;
 
-/// Opens a plain file in a folder of the node: the node is not trusted with what root may read and write, so no link
-/// is followed and no pipe is waited for.
+/// Opens a regular file in a directory that the node controls. The node must not gain root's file
+/// access, so the open neither follows a symbolic link nor blocks on a FIFO.
 fn open_untrusted(path: &Path, write: bool) -> Result<fs::File> {
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     let file = fs::OpenOptions::new()
@@ -42,14 +43,14 @@ fn open_untrusted(path: &Path, write: bool) -> Result<fs::File> {
     Ok(file)
 }
 
-/// The beginning of a file in a folder of the node.
+/// Reads a file in a directory that the node controls, up to the size limit.
 pub fn read_untrusted(path: &Path) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     open_untrusted(path, false).ok()?.take(MAX_UNTRUSTED).read_to_end(&mut bytes).ok()?;
     Some(bytes)
 }
 
-/// Overwrites and removes a file that may hold passwords.
+/// Overwrites and removes a file that may contain passwords.
 pub fn erase(path: &Path) -> Result<()> {
     let overwrite = || -> Result<()> {
         let mut file = open_untrusted(path, true)?;

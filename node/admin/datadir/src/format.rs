@@ -1,4 +1,5 @@
-//! The version of what is in a data folder: a program does not touch what a newer one wrote.
+//! The format version of the data directory, which keeps a release from touching data that it
+//! cannot read.
 
 use std::{fs, path::Path};
 
@@ -7,28 +8,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::files::write_file;
 
-/// Name in the data folder.
+/// The name of the file in the data directory.
 const FILE: &str = "format.json";
-/// What this program writes. 1: one node (had no file). 2: links, several stores. 3: documents in
-/// the directory. 4: records of the logs carry a proof.
+/// The format that this release writes.
+/// - 1: a single node (without this file).
+/// - 2: node links and multiple stores.
+/// - 3: documents in the directory.
+/// - 4: log records carry a proof.
 const FORMAT: u32 = 4;
-/// The oldest format whose programs can go on with what this program writes. An update that fails is taken back, so this is never above
-/// [`FORMAT`] of the release before; an update that skips a release is refused where it would be (`posthouse update install`).
+/// The oldest format whose releases can still use the data that this release writes. A failed
+/// update is rolled back, so this value must never exceed the previous release's
+/// [`FORMAT_VERSION`]. `posthouse update install` refuses an update that would break this rule by
+/// skipping a release.
 pub const READABLE_SINCE: u32 = 4;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Format {
-    /// Version of the folder's content.
+    /// The format version of the directory's contents.
     format: u32,
-    /// Programs that know this format can use it. Missing: only those that know `format`.
+    /// The oldest format that a release must support to use the directory. If absent, `format` is
+    /// required.
     #[serde(default)]
     readable_since: Option<u32>,
-    /// Version of the program that wrote it last.
+    /// The version of the release that last wrote the file.
     program: String,
 }
 
-/// Checks that this program may use the folder, and notes that it did. Older folders are used as they are: databases and
-/// logs bring themselves up to date when they are opened.
+/// Checks that this release may use the data directory, and records its version there. Older
+/// directories need no conversion here, because databases and logs migrate themselves when they are
+/// opened.
 pub fn check(data: &Path) -> Result<()> {
     let path = data.join(FILE);
     let program = env!("CARGO_PKG_VERSION").to_owned();
@@ -52,7 +60,7 @@ pub fn check(data: &Path) -> Result<()> {
             present.format
         );
     }
-    // what a newer program put there is still there, and says so
+    // A newer format marker is kept, because the newer release's data is still in the directory.
     if present.is_some_and(|present| {
         present.format > FORMAT || present.format == FORMAT && present.program == program
     }) {
@@ -62,7 +70,7 @@ pub fn check(data: &Path) -> Result<()> {
     write_file(&path, &serde_json::to_vec(&format)?, false)
 }
 
-/// Whether this program can go on with data that programs can read since this format.
+/// Returns whether this release can use data with the given `readable_since` format.
 pub fn can_follow(readable_since: u32) -> bool {
     readable_since <= FORMAT
 }

@@ -1,4 +1,4 @@
-//! The data folder of a node, and what lies where in it.
+//! The layout of a node's data directory.
 
 use std::{
     fs,
@@ -10,25 +10,25 @@ use anyhow::{Context, Result, bail};
 
 use crate::format;
 
-/// Folder of key and certificates of the links between nodes.
+/// The directory with the key and certificates for connections between nodes.
 const LINKS: &str = "links";
-/// How the folder of a store ends that this node gives up.
+/// The suffix of a store directory whose replica is being removed from this node.
 const GIVEN_UP: &str = ".gone";
 
-/// The folder for sign-on in a data folder, be it there or not.
+/// Returns the authentication directory within a data directory, whether or not it exists.
 pub fn auth_folder(data: &Path) -> PathBuf {
     data.join("auth")
 }
 
-/// Folders and files of a node.
+/// The paths within a node's data directory.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// The data folder.
+    /// The root of the data directory.
     pub data: PathBuf,
 }
 
 impl Layout {
-    /// Makes the data folder, readable only by its owner.
+    /// Creates the data directory, accessible only to its owner.
     pub fn create(data: &Path) -> Result<Self> {
         fs::create_dir_all(data).with_context(|| {
             format!(
@@ -46,7 +46,7 @@ impl Layout {
         Ok(Self { data })
     }
 
-    /// The layout of a folder that a node uses already.
+    /// Opens a data directory that a node already uses.
     pub fn existing(data: &Path) -> Result<Self> {
         if let Err(error) = fs::metadata(data.join("log"))
             && error.kind() == std::io::ErrorKind::PermissionDenied
@@ -59,31 +59,34 @@ impl Layout {
         Ok(Self { data: data.canonicalize()? })
     }
 
-    /// The log that all groups share.
+    /// Returns the directory of the Raft log that all groups share.
     pub fn log(&self) -> PathBuf {
         self.data.join("log")
     }
-    /// Outlook's files while they are moved in.
+    /// Returns the directory for unpacked Outlook files during a migration.
     pub fn unpacked(&self) -> PathBuf {
         self.data.join("unpacked")
     }
-    /// The directory.
+    /// Returns the location of the directory database.
     pub fn domain(&self) -> PathBuf {
         self.data.join("domain")
     }
-    /// Folder of the store with this number.
+    /// Returns the directory of a store.
     pub fn store(&self, number: u64) -> PathBuf {
         self.data.join(format!("store-{number}"))
     }
-    /// What the folder of a store is called from when the node gives its replica up until it is removed.
+    /// Returns the path that a store's directory has from the removal of its replica until its
+    /// deletion.
     pub fn given_up(&self, number: u64) -> PathBuf {
         self.data.join(format!("store-{number}{GIVEN_UP}"))
     }
-    /// What the folder of a store is called from when nobody knows the store any more, and there is mail in it.
+    /// Returns the path to which a store's directory is moved if the cluster does not know the
+    /// store but it still contains mail.
     pub fn set_aside(&self, number: u64) -> PathBuf {
         self.data.join(format!("store-{number}.kept"))
     }
-    /// Stores of which something is left that was given up. Blocks.
+    /// Returns the stores whose removed replicas have left a directory behind. This function
+    /// blocks.
     pub fn all_given_up(&self) -> std::io::Result<Vec<u64>> {
         let mut stores = Vec::new();
         for entry in fs::read_dir(&self.data)? {
@@ -93,19 +96,19 @@ impl Layout {
         }
         Ok(stores)
     }
-    /// What this node proves itself with to other nodes.
+    /// Returns the directory with this node's credentials for connections to other nodes.
     pub fn links(&self) -> PathBuf {
         self.data.join(LINKS)
     }
-    /// What sign-on needs.
+    /// Returns the directory with the authentication data.
     pub fn auth(&self) -> PathBuf {
         auth_folder(&self.data)
     }
-    /// The certificates that clients see: see [`crate::tls`].
+    /// Returns the directory of the client-facing certificates; see [`crate::tls`].
     pub fn tls(&self) -> PathBuf {
         self.data.join("tls")
     }
-    /// Where the services of the running node listen.
+    /// Returns the file that lists the listening addresses of the running node.
     pub fn addresses(&self) -> PathBuf {
         self.data.join("addresses.json")
     }

@@ -1,8 +1,9 @@
-//! What the node shares with the programs beside it on its machine: its command line, and the appliance around it.
+//! Code that the node shares with the other processes on its machine: the command line and the
+//! appliance.
 //!
-//! The data folder ([`Layout`]) with `node.toml` ([`NodeConfig`]), the way to the API of the node that runs on it
-//! ([`client`]), what node and appliance tell each other ([`notice`], [`door`]), and how all of them ask web servers
-//! ([`web_client`], [`fetch`]).
+//! It covers the data directory ([`DataDirectory`]) with `node.toml` ([`NodeConfig`]), the client
+//! for the local node's API ([`client`]), communication between the node and the appliance
+//! ([`notice`], [`update_protocol`]), and outbound HTTP requests ([`web_client`], [`fetch`]).
 #![forbid(unsafe_code)]
 
 mod addresses;

@@ -1,4 +1,5 @@
-//! What the node and the appliance around it leave for each other: answers for the set-up, and what the console shows.
+//! The files through which the node and the appliance communicate: set-up answers, and status for
+//! the console.
 
 use std::{fs, path::Path};
 
@@ -10,30 +11,31 @@ use crate::{
     files::{read_untrusted, write_file},
 };
 
-/// Where the node tells the console what only the console shows.
+/// The directory in which the node writes information that only the console shows.
 const NODE_RUNTIME: &str = "/run/posthouse-node";
-/// The environment variable that names it to the node.
+/// The environment variable that passes that directory to the node.
 const NODE_RUNTIME_VARIABLE: &str = "POSTHOUSE_RUNTIME";
-/// What the node tells while it waits for set-up.
+/// The file that the node writes while it waits for set-up.
 const SETUP_FILE: &str = "setup.json";
-/// Why the node is not ready, while it is not.
+/// The file that holds the reason while the node is not ready.
 const NOT_READY_FILE: &str = "not-ready";
-/// Answers that wait in the data folder for the node's first start.
+/// The answers file in the data directory, which the node applies on its first start.
 pub const ANSWERS_FILE: &str = "answers.toml";
-/// Why they could not be used.
+/// The file that explains why the answers were rejected.
 pub const ANSWERS_PROBLEM: &str = "answers-problem.txt";
 
-/// What the node tells the console while it waits for set-up.
+/// The information that the node gives the console while it waits for set-up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetupNotice {
-    /// The one-time code of the set-up pages.
+    /// The one-time code for the web set-up.
     pub code: String,
-    /// Their port.
+    /// The port of the web set-up.
     pub port: u16,
 }
 
 impl SetupNotice {
-    /// Tells the console, where there is one. False: there is none, and the code must be shown another way.
+    /// Publishes the notice for the console. Returns false if there is no console, in which case
+    /// the caller must show the code another way.
     pub fn tell(&self) -> Result<bool> {
         let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) else { return Ok(false) };
         let path = Path::new(&folder).join(SETUP_FILE);
@@ -41,19 +43,19 @@ impl SetupNotice {
         Ok(true)
     }
 
-    /// What the node of this machine has told, if whoever asks may know it.
+    /// Reads the local node's notice, if the caller has permission.
     pub fn read() -> Option<Self> {
         serde_json::from_slice(&read_untrusted(&Path::new(NODE_RUNTIME).join(SETUP_FILE))?).ok()
     }
 
-    /// The same, if that node has this data folder.
+    /// Reads the notice if it belongs to the node that uses this data directory.
     pub fn of(data: &Path) -> Option<Self> {
         let layout = Layout::existing(data).ok()?;
         let admin = *client::addresses(&layout).ok()?.get(&Port::Admin)?;
         Self::read().filter(|notice| notice.port == admin.port())
     }
 
-    /// The code is worth nothing any more.
+    /// Removes the notice once the code has become invalid.
     pub fn withdraw() {
         if let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) {
             let _ = fs::remove_file(Path::new(&folder).join(SETUP_FILE));
@@ -61,7 +63,8 @@ impl SetupNotice {
     }
 }
 
-/// Tells the console, where there is one, why the node is not ready; `None`: it is.
+/// Publishes the reason why the node is not ready for the console, if there is one. `None` means
+/// that the node is ready.
 pub fn tell_not_ready(reason: Option<&str>) {
     let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) else { return };
     let path = Path::new(&folder).join(NOT_READY_FILE);
@@ -69,7 +72,7 @@ pub fn tell_not_ready(reason: Option<&str>) {
         Some(reason) => fs::write(&path, reason),
         None => fs::remove_file(&path),
     };
-    // whoever looks at the log knows already
+    // A failure is only a warning, because the reason is already in the log.
     if let Err(error) = told
         && error.kind() != std::io::ErrorKind::NotFound
     {
@@ -77,7 +80,7 @@ pub fn tell_not_ready(reason: Option<&str>) {
     }
 }
 
-/// Why the node of this machine is not ready, in the bytes that it wrote.
+/// Returns the reason why the local node is not ready, as the raw bytes that it wrote.
 pub fn not_ready() -> Option<Vec<u8>> {
     read_untrusted(&Path::new(NODE_RUNTIME).join(NOT_READY_FILE))
 }

@@ -1,4 +1,4 @@
-//! Changes of where the services of a node listen, as people write them.
+//! Parses and applies port changes such as `pop3=off` or `smtp=2525`.
 
 use std::{net::SocketAddr, str::FromStr};
 
@@ -6,21 +6,21 @@ use anyhow::{Result, bail};
 
 use crate::{NodeConfig, Port};
 
-/// What becomes of one service.
+/// A change to the port of one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PortChange {
     port: Port,
     to: Place,
 }
 
-/// Where a service listens.
+/// The new setting for a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    /// Where it does if nothing is said.
+    /// The default of the port profile.
     Usual,
-    /// Nowhere.
+    /// The service is disabled.
     Off,
-    /// At this number, on the addresses that it has now.
+    /// The given port on the service's current addresses.
     Number(u16),
 }
 
@@ -67,13 +67,13 @@ impl PortChange {
     }
 }
 
-/// Applies them all. An error if two services would be at one place.
+/// Applies all changes. Fails if two services would listen on the same address and port.
 pub fn change(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
     changes.iter().for_each(|change| change.apply(config));
     let all = config.addresses();
     for (position, (port, address)) in all.iter().enumerate() {
         let same = all.iter().take(position).find(|(_, other)| other == address);
-        // free ones are found at the start
+        // Port 0 cannot conflict, because a free port is assigned at startup.
         if let Some((other, _)) = same.filter(|_| address.port() != 0) {
             bail!("{} and {} cannot both listen on {address}", other.name(), port.name());
         }
@@ -81,7 +81,7 @@ pub fn change(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
     Ok(())
 }
 
-/// What listens where, a line a service.
+/// Returns one line per service with its listening addresses.
 pub fn lines(config: &NodeConfig) -> Vec<String> {
     let all = config.addresses();
     let line = |port: Port| {
@@ -93,7 +93,7 @@ pub fn lines(config: &NodeConfig) -> Vec<String> {
     Port::all().map(line).collect()
 }
 
-/// Whether changes, as an answers file has them, can be applied to a new node.
+/// Returns whether the port changes from an answers file can be applied to a new node.
 pub fn can_be_applied(changes: &[String]) -> bool {
     let parsed: Result<Vec<PortChange>, String> = changes.iter().map(|one| one.parse()).collect();
     parsed.is_ok_and(|changes| change(&mut NodeConfig::default(), &changes).is_ok())
@@ -121,7 +121,7 @@ mod tests {
             (&["smtp=2525"], "smtp [::]:2525"),
             (&["imaps=1993"], "imaps 192.0.2.1:1993"),
             (&["imaps=usual"], "imaps [::]:993"),
-            // each takes the other's place
+            // The two services swap ports.
             (&["http=443", "https=80"], "https [::]:80"),
         ] {
             let lines = changed(changes).unwrap();

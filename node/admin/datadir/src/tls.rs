@@ -1,23 +1,25 @@
-//! Files of the `tls` folder: the certificates that clients see.
+//! The files in the `tls` directory, which hold the client-facing certificates.
 
 use std::path::{Path, PathBuf};
 
-/// Put files of these names into the `tls` folder to use another certificate.
+/// The certificate and key that an administrator can place in the `tls` directory for this node.
 pub const CUSTOM: (&str, &str) = ("custom-cert.pem", "custom-key.pem");
-/// The certificate that an administrator gave for all nodes; kept in step with the directory.
+/// The certificate that an administrator installed for all nodes. It is synchronised from the
+/// directory.
 pub const SHARED: (&str, &str) = ("shared-cert.pem", "shared-key.pem");
-/// Another one, for clients that cannot use the key of the first.
+/// A second shared certificate, for clients that do not support the first one's key type.
 pub const SHARED_SECOND: (&str, &str) = ("shared-second-cert.pem", "shared-second-key.pem");
-/// The own CA, for clients to trust.
+/// The certificate of the built-in CA, for clients to trust.
 pub const CA: &str = "ca.pem";
-/// Its key.
+/// The key of the built-in CA.
 pub const CA_KEY: &str = "ca-key.pem";
-/// What that CA has signed for this node.
+/// The certificate and key that the built-in CA issued for this node.
 pub const OWN: (&str, &str) = ("cert.pem", "key.pem");
-/// The same with an RSA key. The key is there some time after the first start.
+/// The RSA variant of the node's certificate. Its key is generated some time after the first start.
 pub const OWN_RSA: (&str, &str) = ("cert-rsa.pem", "key-rsa.pem");
 
-/// The files of the certificate that is in use: the one given to this node, the one for all, our own.
+/// Returns the files of the active certificate. The order of precedence is the custom certificate,
+/// the shared one, and the one from the built-in CA.
 pub fn in_use(folder: &Path) -> (PathBuf, PathBuf) {
     let files = |(cert, key): (&str, &str)| (folder.join(cert), folder.join(key));
     let given = [CUSTOM, SHARED].map(files);

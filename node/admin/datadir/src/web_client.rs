@@ -1,4 +1,4 @@
-//! Asking web servers of others.
+//! A minimal HTTP client for external servers.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -13,20 +13,19 @@ use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
 use tokio::net::TcpStream;
 
-/// Certificates that the system trusts.
 const ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
-/// Which servers may be asked.
+/// The addresses to which requests may be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// All: somebody at the machine asks.
+    /// Any address, for requests made by a user at the machine.
     Any,
-    /// Not the machine itself, nor what only it can reach.
+    /// Any address except loopback, link-local and unspecified ones.
     Others,
 }
 
 impl Reach {
-    /// Whether this address may be asked.
+    /// Returns whether the policy allows this address.
     pub fn admits(self, address: IpAddr) -> bool {
         let own = match address.to_canonical() {
             IpAddr::V4(ip) => ip.is_loopback() || ip.is_link_local() || ip.is_unspecified(),
@@ -36,7 +35,8 @@ impl Reach {
     }
 }
 
-/// Sends a request for a whole URL and returns the head of the answer. The caller bounds the time.
+/// Sends a request with an absolute URL and returns the response head. The caller must apply a
+/// timeout.
 pub async fn ask<B>(
     mut request: Request<B>,
     reach: Reach,
@@ -78,14 +78,14 @@ where
     Ok(sender.send_request(request).await?)
 }
 
-/// Trusts whom the system trusts.
+/// Returns a TLS configuration that trusts the system's CAs.
 pub fn system_tls() -> Result<Arc<ClientConfig>> {
     let certificates =
         CertificateDer::pem_file_iter(ROOTS).context("this machine trusts nobody")?;
     tls(certificates.flatten())
 }
 
-/// Trusts these authorities.
+/// Returns a TLS configuration that trusts the given CAs.
 pub fn tls(
     authorities: impl Iterator<Item = CertificateDer<'static>>,
 ) -> Result<Arc<ClientConfig>> {

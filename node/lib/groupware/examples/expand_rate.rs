@@ -1,4 +1,5 @@
-//! How many objects are read in a second, and how long a week of free and busy of 5,000 events takes.
+//! Measures how many objects are parsed per second, and how long one week of free/busy time takes
+//! to compute for 5,000 events.
 
 use std::time::Instant;
 
@@ -6,7 +7,7 @@ use posthouse_groupware::{Calendar, Zones, busy, facts, filter::Span};
 
 const EVENTS: usize = 5_000;
 const WEEK: i64 = 7 * 86_400;
-/// The first of June 2026.
+/// 1 June 2026, in seconds since the Unix epoch.
 const FROM: i64 = 1_780_272_000;
 
 fn event(number: usize) -> String {

@@ -1,4 +1,5 @@
-//! Rooms and things: whether a request fits between what was booked before.
+//! Resource booking: decides whether a request for a room or equipment conflicts with existing
+//! bookings.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -19,37 +20,38 @@ use crate::{
     zones::Zones,
 };
 
-/// Days from now on for which a room can be booked, unless somebody sets another number.
+/// The default booking window, in days from now.
 pub const WINDOW_DAYS: i64 = 180;
-/// Most days that may be set.
+/// The longest configurable booking window, in days.
 pub const MAX_WINDOW_DAYS: i64 = 1_080;
-/// Most dates of one booking: each hour for more than a year.
+/// The maximum number of instances in one booking: enough for an hourly event over more than a
+/// year.
 const MAX_BOOKED: usize = 10_000;
-/// For how long two series without an end are compared.
+/// The period over which two unbounded recurrence sets are compared, in seconds.
 const ENDLESS: i64 = 10 * 366 * DAY;
-/// Most dates that an answer names.
+/// The maximum number of conflicts that a decision lists.
 const MAX_NAMED: usize = 5;
 
-/// What a room says to a request.
+/// A resource's decision on a booking request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It is free whenever it is asked for.
+    /// The resource is free for every requested instance.
     Accepted,
-    /// Somebody else has it at these dates, of which the first few are named.
+    /// Some instances conflict with other bookings.
     Taken {
-        /// Dates of the request in words.
+        /// Readable descriptions of the first few conflicting instances.
         dates: Vec<String>,
-        /// How many there are.
+        /// The total number of conflicting instances.
         count: usize,
     },
-    /// The first date lies further ahead than the room can be booked.
+    /// The first instance starts after the end of the booking window.
     TooFar {
-        /// For how many days it can be.
+        /// The length of the booking window.
         days: i64,
     },
-    /// Nothing of it lies ahead.
+    /// The request has no future instance.
     Over,
-    /// It has more dates than are compared.
+    /// The request has more than [`MAX_BOOKED_INSTANCES`] instances.
     TooMany,
 }
 
@@ -68,26 +70,31 @@ impl fmt::Display for Answer {
     }
 }
 
-/// The span in which a booking may meet others: what the room's calendar has in it must be known.
+/// Returns the time range in which a booking can conflict with others. The caller must load the
+/// resource's events in this range.
 pub fn reach(booking: &Calendar<'_>, zones: &Zones, now: i64) -> Span {
     let (first, last) = Series::new(booking, zones).bounds().unwrap_or((now, now));
     Span { from: first.max(now), to: last.max(now).saturating_add(1) }
 }
 
-/// A room as it decides.
+/// A bookable resource, with the context that booking decisions need.
 #[derive(Clone, Copy, Debug)]
 pub struct Room<'a> {
-    /// Its addresses, in small letters: what it has declined takes none of its time.
+    /// The resource's addresses, in lower case. Instances that the resource has declined do not
+    /// count as busy.
     pub addresses: &'a [String],
-    /// Zones, with that of its calendar.
+    /// The time zones, with that of the resource's calendar as the default.
     pub zones: &'a Zones,
-    /// The present moment, in seconds since the Unix epoch.
+    /// The current time, in seconds since the Unix epoch.
     pub now: i64,
 }
 
 impl Room<'_> {
-    /// Whether a booking fits, as the room would keep it. `others` are those within its [`reach`], without that of the same UID: an event
-    /// may be moved to where it was. It must begin within so many days, and all of its dates must be free, however late they are.
+    /// Decides on a booking, which must be in the form in which the resource would store it.
+    ///
+    /// `others` are the bookings within its [`conflict_range`], except the one with the same UID,
+    /// so that a rescheduled event does not conflict with itself. The first instance must start
+    /// within `days` days, and every instance must be free, including those after that window.
     pub fn answer<'t>(
         &self,
         booking: &Calendar<'_>,
@@ -107,12 +114,13 @@ impl Room<'_> {
             let other = Series::new(&other, self.zones);
             let taken = busy::merged(self.taken(&other, span));
             let meets = |date: &&Date<'_>| {
-                // what is merged does not overlap, so its ends are in order too
+                // Merged periods do not overlap, so their end times are sorted too.
                 let next = taken.partition_point(|busy| busy.to <= date.start);
                 taken.get(next).is_some_and(|busy| busy.from < date.end)
             };
             conflicts.extend(dates.iter().filter(meets).map(|date| (date.start, *date)));
-            // what has an end is compared to its end, also with what has none
+            // A bounded booking is compared up to its last instance, even against an unbounded
+            // request.
             let last = other.bounds().map_or(i64::MIN, |(_, last)| last);
             if is_endless && (span.to..i64::MAX).contains(&last) {
                 for Busy { from, to, .. } in self.taken(&other, Span { from: span.to, to: last }) {
@@ -136,7 +144,8 @@ impl Room<'_> {
         }
     }
 
-    /// Whether the room has accepted all of these dates before: nobody has to allow another title.
+    /// Returns whether the resource has already accepted every instance of `booking`. A change such
+    /// as a new title then needs no approval.
     pub fn has_granted(&self, booking: &Calendar<'_>, before: &Calendar<'_>) -> bool {
         let (series, before) = (Series::new(booking, self.zones), Series::new(before, self.zones));
         let span = self.compared(&series);
@@ -147,7 +156,7 @@ impl Room<'_> {
         dates.all(|date| granted.contains(&(date.start, date.end)))
     }
 
-    /// Whether somebody has yet to decide about a booking that the room keeps.
+    /// Returns whether a stored booking still awaits approval.
     pub fn is_pending(&self, booking: &Calendar<'_>) -> bool {
         let mut items = booking.items().filter(|item| !item.says("STATUS", "CANCELLED"));
         items.any(|item| self.says(item, "TENTATIVE"))
@@ -157,7 +166,8 @@ impl Room<'_> {
         guest(item, self.addresses).is_some_and(|line| line.has("PARTSTAT", answer))
     }
 
-    /// From now to the end of a series, if it has one.
+    /// Returns the range from now to the end of the recurrence set. An unbounded set is limited to
+    /// [`UNBOUNDED_HORIZON`].
     fn compared(&self, series: &Series<'_>) -> Span {
         let (first, last) = series.bounds().unwrap_or((self.now, self.now));
         let from = first.max(self.now);
@@ -165,7 +175,7 @@ impl Room<'_> {
         Span { from, to: to.max(from) }
     }
 
-    /// Dates that take the room's time.
+    /// Returns the instances during which the resource is busy.
     fn held<'s, 'c>(
         &'s self,
         series: &'s Series<'c>,
@@ -176,7 +186,8 @@ impl Room<'_> {
         dates.filter(move |date| busy::kind(date, addresses).is_some())
     }
 
-    /// The times of a booking. One with more dates than are looked at takes all the rest.
+    /// Returns the busy periods of a booking. A booking that exceeds the instance limit occupies
+    /// the whole remainder of the range.
     fn taken(&self, series: &Series<'_>, span: Span) -> Vec<Busy> {
         let time = |date: Date<'_>| Busy { from: date.start, to: date.end, kind: Kind::Busy };
         let mut times: Vec<Busy> = self.held(series, span).map(time).collect();
@@ -187,7 +198,7 @@ impl Room<'_> {
     }
 }
 
-/// An answer with the reason in it, for the people who read it; without one it stays as it is.
+/// Adds the reason to an iTIP reply as a COMMENT. An empty reason leaves the reply unchanged.
 pub fn explained(answer: &[u8], why: &str) -> Vec<u8> {
     if why.is_empty() {
         return answer.to_vec();
@@ -204,7 +215,7 @@ pub fn explained(answer: &[u8], why: &str) -> Vec<u8> {
     tree.to_bytes()
 }
 
-/// The event as a room keeps it: taken is taken, whether or not its organiser has time besides.
+/// Returns the event as a resource stores it: busy, even if the organizer has marked it as free.
 pub fn kept(answered: &[u8]) -> Vec<u8> {
     let Ok(calendar) = Calendar::parse(answered) else { return answered.to_vec() };
     let mut tree = calendar.editable().tree;
@@ -221,7 +232,7 @@ pub fn kept(answered: &[u8]) -> Vec<u8> {
     tree.to_bytes()
 }
 
-/// A request as a message that takes it back: what the room had for it is free again.
+/// Converts a REQUEST into the CANCEL that releases its booking.
 pub fn called_off(request: &Calendar<'_>) -> Vec<u8> {
     let mut tree = request.editable().tree;
     tree.put("METHOD", "CANCEL");
@@ -283,11 +294,11 @@ mod tests {
     fn series_do_not_meet_behind_the_window_either() {
         let at = |day: &str| format!("DTSTART;TZID=Europe/Berlin:{day}T090000");
         for (one, other, first) in [
-            // a Tuesday this year
+            // The first instance is a Tuesday in the current year.
             (format!("{}\nRRULE:FREQ=YEARLY", at("20260602")), WEEKLY.to_owned(), "2 June 2031"),
-            // far behind what two series without an end are compared for
+            // This conflict lies far beyond the horizon for two unbounded recurrence sets.
             (at("20600105"), WEEKLY.to_owned(), "5 January 2060"),
-            // behind the thousandth date
+            // This conflict comes after the thousandth instance.
             (at("20300602"), format!("{}\nRRULE:FREQ=DAILY", at("20260504")), "2 June 2030"),
         ] {
             for (asked, booked) in [(&one, &other), (&other, &one)] {

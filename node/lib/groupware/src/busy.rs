@@ -1,4 +1,4 @@
-//! When somebody has time: without what they do.
+//! Computes free/busy information, which reveals no event details.
 
 use crate::{
     calendar::Calendar,
@@ -11,30 +11,29 @@ use crate::{
     zones::Zones,
 };
 
-/// How much somebody is taken up.
+/// The free/busy type of a period (FBTYPE), in ascending order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Perhaps.
+    /// `BUSY-TENTATIVE`.
     Tentative,
-    /// Yes.
+    /// `BUSY`.
     Busy,
-    /// Not even in the house.
+    /// `BUSY-UNAVAILABLE`: out of office.
     Away,
 }
 
-/// A time that is taken.
+/// A period of busy time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Busy {
-    /// Beginning, in seconds since the Unix epoch.
+    /// The start, in seconds since the Unix epoch.
     pub from: i64,
-    /// End; does not belong to it.
+    /// The exclusive end.
     pub to: i64,
-    /// How much.
     pub kind: Kind,
 }
 
-/// Busy times of one object within a span, cut at its ends. `owner` are all addresses of the one whose calendar it is, in small
-/// letters: what they declined does not count.
+/// Returns the busy periods of one object, clipped to `span`. `owner` lists all addresses of the
+/// calendar's owner in lower case; instances that the owner has declined are omitted.
 pub fn of(calendar: &Calendar<'_>, zones: &Zones, span: Span, owner: &[String]) -> Vec<Busy> {
     if !calendar.items().any(|item| item.is("VEVENT")) {
         return Vec::new();
@@ -48,14 +47,15 @@ pub fn of(calendar: &Calendar<'_>, zones: &Zones, span: Span, owner: &[String]) 
     dates.filter_map(busy).collect()
 }
 
-/// How much a date takes up its owner; `None`: not at all.
+/// Returns the free/busy type of an instance, or `None` if it leaves the owner free.
 pub fn kind(date: &Date<'_>, owner: &[String]) -> Option<Kind> {
     let mine = guest(date.item, owner);
     let says = |status| mine.is_some_and(|line: Property<'_>| line.has("PARTSTAT", status));
     if date.is_cancelled() || says("DECLINED") {
         return None;
     }
-    // Outlook knows more than free and busy. Its invitations are tentative, and say what they become once they are accepted
+    // Outlook has more states than free and busy. It marks invitations as tentative, and
+    // INTENDEDSTATUS gives the state that applies after acceptance.
     let finer = |name| date.item.text(name).map(|text| text.trim().to_uppercase());
     let finer = match finer("X-MICROSOFT-CDO-BUSYSTATUS") {
         Some(text) if text == "TENTATIVE" && says("ACCEPTED") => {
@@ -74,7 +74,8 @@ pub fn kind(date: &Date<'_>, owner: &[String]) -> Option<Kind> {
     }
 }
 
-/// Busy times in their order, where each moment is told once: as the most that it is.
+/// Merges periods into a sorted list without overlaps. Where periods overlap, the type with the
+/// highest precedence wins.
 pub fn merged(mut times: Vec<Busy>) -> Vec<Busy> {
     times.retain(|time| time.from < time.to);
     times.sort_by_key(|time| (time.from, std::cmp::Reverse(time.kind)));
@@ -103,22 +104,23 @@ pub fn merged(mut times: Vec<Busy>) -> Vec<Busy> {
     merged
 }
 
-/// What a VFREEBUSY says besides the times.
+/// The properties of a VFREEBUSY object other than its periods.
 #[derive(Clone, Debug, Default)]
 pub struct Answer<'a> {
-    /// `REPLY` for an answer to a question, as the outbox gives it; none for the report of a calendar.
+    /// `REPLY` for the response to a scheduling outbox request, or `None` for a `free-busy-query`
+    /// report.
     pub method: Option<&'a str>,
-    /// UID of the question.
+    /// The UID of the request.
     pub uid: &'a str,
-    /// Who asked.
+    /// The address of the requester.
     pub organizer: &'a str,
-    /// Whose times they are.
+    /// The address of the user whose busy time is reported.
     pub attendee: &'a str,
-    /// The moment of the answer.
+    /// The time of the response, for DTSTAMP.
     pub now: i64,
 }
 
-/// An object with busy times that are [`merged`] (RFC 5545 §3.6.4).
+/// Renders a VFREEBUSY object (RFC 5545 §3.6.4). `times` must be the result of [`merge`].
 pub fn written(times: &[Busy], span: Span, answer: &Answer<'_>) -> String {
     let mut lines = vec![
         "BEGIN:VCALENDAR".to_owned(),

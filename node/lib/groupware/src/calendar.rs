@@ -1,4 +1,4 @@
-//! An object of a calendar as a program sent it.
+//! Parses iCalendar objects and preserves the bytes that the client sent.
 
 use std::collections::HashSet;
 
@@ -9,59 +9,57 @@ use ical::tree::{
 
 use crate::lines::{Component, Property, settle};
 
-/// Most bytes of an object (`max-resource-size`): invitations carry whole documents.
+/// The maximum size of an object in bytes (`max-resource-size`). Invitations can carry whole
+/// documents as attachments.
 pub const MAX_SIZE: usize = 20 << 20;
-/// Most lines of an object: the largest that [`MAX_SIZE`] allows has half as many. Short ones cost a hundred times their size to read.
+/// The maximum number of lines in an object. An object of [`MAX_SIZE`] with full-length lines has
+/// half as many. Parsing a short line costs a hundred times its size.
 const MAX_LINES: usize = 500_000;
-/// Most signs of an object that divide lists and parameters, for the same reason.
+/// The maximum number of list and parameter separators in an object, for the same reason as
+/// [`MAX_LINES`].
 const MAX_PIECES: usize = 1_000_000;
-/// Most exceptions of a series, and most time zones that come along.
+/// The maximum number of components in an object, which bounds both overrides and time zone
+/// definitions.
 pub const MAX_COMPONENTS: usize = 5_000;
-/// Most people who are invited to one event (`max-attendees-per-instance`).
+/// The maximum number of attendees of one event (`max-attendees-per-instance`).
 pub const MAX_ATTENDEES: usize = 5_000;
-/// Most dates that are named one by one, and most that a rule counts (`max-instances`): each day for a century.
+/// The maximum number of RDATE and EXDATE values, and the maximum COUNT of a rule
+/// (`max-instances`): enough for a daily event over a century.
 pub const MAX_DATES: usize = 40_000;
 
-/// Why a text is not an object that a calendar, or an address book, can keep.
+/// The reason why data cannot be stored in a calendar or an address book.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
-    /// It is no iCalendar.
     #[error("This is not a calendar: it does not begin with BEGIN:VCALENDAR.")]
     NoCalendar,
-    /// It is no vCard.
     #[error("This is not a contact: it does not begin with BEGIN:VCARD.")]
     NoCard,
-    /// A part of it has no end.
+    /// The named component has no END line.
     #[error("The text stops in the middle: END:{0} is missing.")]
     CutOff(String),
-    /// It was written for a calendar of the nineties.
+    /// The data is vCalendar 1.0.
     #[error("This calendar has the old version 1.0; version 2.0 is needed.")]
     OldVersion,
-    /// Nothing is in it.
     #[error("There is no event, task or note in this calendar.")]
     Empty,
-    /// Something is in it that is no event, task or note.
+    /// The named component is not a VEVENT, VTODO or VJOURNAL.
     #[error("Calendars keep events, tasks and notes, but not {0}.")]
     Unsupported(String),
-    /// Several things at once.
+    /// The data has more than one calendar, UID or component type.
     #[error("Events, tasks and notes have to be stored one by one, and this text has several.")]
     Several,
-    /// Several contacts where one is stored.
     #[error("Contacts have to be stored one by one, and this text has several.")]
     SeveralCards,
-    /// Nobody can tell it from others.
     #[error("The event, task or note has no UID.")]
     NoUid,
-    /// Too large.
     #[error("It is larger than {} MB.", MAX_SIZE >> 20)]
     TooLarge,
-    /// Too many pieces.
+    /// The data has too many lines or separators.
     #[error("It has more lines than any calendar or contact needs.")]
     TooManyLines,
-    /// Too many guests.
     #[error("More than {MAX_ATTENDEES} people are invited.")]
     TooManyAttendees,
-    /// Too many dates or exceptions.
+    /// The object has too many RDATE and EXDATE values, or too many overrides.
     #[error(
         "The series names more than {MAX_DATES} dates, or more than {MAX_COMPONENTS} exceptions."
     )]
@@ -69,7 +67,8 @@ pub enum Invalid {
 }
 
 impl Invalid {
-    /// Name of the precondition that failed (RFC 4791 §5.3.2.1); address books have `valid-address-data` and their own namespace.
+    /// Returns the name of the failed precondition (RFC 4791 §5.3.2.1). Address books use
+    /// `valid-address-data`, in the CardDAV namespace.
     pub fn condition(&self) -> &'static str {
         match self {
             Self::CutOff(name) if name.eq_ignore_ascii_case("VCARD") => "valid-address-data",
@@ -84,7 +83,7 @@ impl Invalid {
     }
 }
 
-/// A calendar object. What is not changed stays as its program wrote it, to the byte.
+/// A parsed iCalendar object. Unmodified content is preserved byte for byte.
 #[derive(Debug)]
 pub struct Calendar<'a> {
     mark: &'static [u8],
@@ -93,11 +92,11 @@ pub struct Calendar<'a> {
     after: Vec<IcalCst<'a>>,
 }
 
-/// What some programs put before a text, to say that it is UTF-8.
+/// The UTF-8 byte order mark, which some clients write.
 pub(crate) const MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Everything that has a beginning and an end in a text, and lines around it.
-/// `times` as much as one object may have.
+/// Parses all top-level components and the lines around them. The size limits for one object are
+/// multiplied by `limit_factor`.
 pub(crate) fn trees(text: &[u8], times: usize) -> Result<Vec<IcalCst<'_>>, Invalid> {
     if text.len() > times * MAX_SIZE {
         return Err(Invalid::TooLarge);
@@ -116,7 +115,8 @@ pub(crate) fn trees(text: &[u8], times: usize) -> Result<Vec<IcalCst<'_>>, Inval
 }
 
 impl<'a> Calendar<'a> {
-    /// Reads a text. Lines that nobody understands are kept and passed over, and VERSION or PRODID may be missing.
+    /// Parses an iCalendar object. Malformed lines are preserved but ignored, and VERSION and
+    /// PRODID are optional.
     pub fn parse(text: &'a [u8]) -> Result<Self, Invalid> {
         let (mark, text) = match text.strip_prefix(MARK) {
             Some(text) => (MARK, text),
@@ -133,7 +133,7 @@ impl<'a> Calendar<'a> {
         Ok(Self { mark, before, tree, after })
     }
 
-    /// The same with a text of its own, to be kept.
+    /// Converts the object into one that owns its data.
     pub fn into_owned(self) -> Calendar<'static> {
         let own = |trees: Vec<IcalCst<'a>>| trees.into_iter().map(IcalCst::into_static).collect();
         Calendar {
@@ -144,41 +144,44 @@ impl<'a> Calendar<'a> {
         }
     }
 
-    /// A copy whose lines may be changed.
+    /// Returns a copy whose lines can be edited safely.
     pub(crate) fn editable(&self) -> Self {
         let mut tree = self.tree.clone();
         settle(&mut tree);
         Self { mark: self.mark, before: self.before.clone(), tree, after: self.after.clone() }
     }
 
-    /// The calendar itself: METHOD, PRODID and what is in it.
+    /// Returns the VCALENDAR component.
     pub fn whole(&self) -> Component<'_> {
         Component(&self.tree)
     }
 
-    /// What is in it, time zones too.
+    /// Returns the components of the VCALENDAR, including time zones.
     pub fn components(&self) -> impl Iterator<Item = Component<'_>> {
         self.whole().components()
     }
 
-    /// Its event, task or note, followed or preceded by exceptions of the same.
+    /// Returns the components other than time zones: the event, task or note and its overrides, in
+    /// their stored order.
     pub fn items(&self) -> impl Iterator<Item = Component<'_>> {
         self.components().filter(|component| !component.is("VTIMEZONE"))
     }
 
-    /// The UID that its items have.
+    /// Returns the first UID among the items.
     pub fn uid(&self) -> Option<String> {
         self.items().find_map(|item| item.text("UID")).map(|uid| uid.trim().to_owned())
     }
 
-    /// Whether other calendars follow in the same text.
+    /// Returns whether another VCALENDAR follows in the same data.
     pub(crate) fn has_more(&self) -> bool {
         let is_calendar = |tree: &IcalCst<'_>| Component(tree).is("VCALENDAR");
         self.after.iter().any(is_calendar)
     }
 
-    /// Takes away rules and alarms that are there twice, since some programs add them again at each save. Says whether there were any:
-    /// then the stored text is another than the one that was sent, and its sender must not be told an ETag.
+    /// Removes duplicate rules and alarms, which some clients add again on every save.
+    ///
+    /// Returns whether any were removed. In that case the stored data differs from the request
+    /// body, and the client must not be sent an ETag.
     pub fn drop_repeats(&mut self) -> bool {
         let mut is_changed = false;
         for item in &mut self.tree.items {
@@ -198,7 +201,6 @@ impl<'a> Calendar<'a> {
         is_changed
     }
 
-    /// Its text.
     pub fn to_bytes(&self) -> Vec<u8> {
         let trees = self.before.iter().chain([&self.tree]).chain(&self.after);
         let mut text = self.mark.to_vec();

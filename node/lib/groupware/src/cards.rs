@@ -1,6 +1,6 @@
-//! Contacts and groups of contacts: vCard 3 and 4.
+//! Contacts and contact groups in vCard 3 and 4.
 //!
-//! Their lines are written like those of calendars, so the same code reads both.
+//! vCard has the same content line syntax as iCalendar, so one parser reads both.
 
 use ical::tree::cst::IcalCst;
 use posthouse_mime::{Facts, ObjectKind};
@@ -12,13 +12,13 @@ use crate::{
     lines::{Component, Edit, settle},
 };
 
-/// A card. What is not changed stays as its program wrote it, to the byte.
+/// A parsed vCard. Unmodified content is preserved byte for byte.
 #[derive(Clone, Debug)]
 pub struct Card<'a> {
     tree: IcalCst<'a>,
 }
 
-/// All cards of a file, to be stored one by one.
+/// Parses all cards in a file, so that they can be stored separately.
 pub fn cards(text: &[u8]) -> Result<Vec<Card<'_>>, Invalid> {
     read(text, OBJECTS)
 }
@@ -31,7 +31,7 @@ fn read(text: &[u8], times: usize) -> Result<Vec<Card<'_>>, Invalid> {
 }
 
 impl<'a> Card<'a> {
-    /// Reads a text with one card.
+    /// Parses data that contains exactly one card.
     pub fn parse(text: &'a [u8]) -> Result<Self, Invalid> {
         let mut cards = read(text, 1)?;
         match (cards.pop(), cards.is_empty()) {
@@ -40,13 +40,15 @@ impl<'a> Card<'a> {
         }
     }
 
-    /// The card itself.
+    /// Returns the VCARD component.
     pub fn whole(&self) -> Component<'_> {
         Component(&self.tree)
     }
 
-    /// Gives it this UID if it has none. Says whether it did: then the stored text is another than the one that was sent, and its
-    /// sender must not be told an ETag.
+    /// Adds `uid` if the card has no UID.
+    ///
+    /// Returns whether the UID was added. In that case the stored data differs from the request
+    /// body, and the client must not be sent an ETag.
     pub fn ensure_uid(&mut self, uid: &str) -> bool {
         let is_missing = self.whole().text("UID").is_none();
         if is_missing {
@@ -56,17 +58,18 @@ impl<'a> Card<'a> {
         }
         is_missing
     }
-    /// What a store has to know of it.
+    /// Returns the metadata that the store indexes.
     pub fn facts(&self) -> Result<Facts, Invalid> {
         let ident = self.whole().text("UID").ok_or(Invalid::NoUid)?.trim().to_owned();
-        // Apple's programs write version 3, which has no groups, and say it in their own way
+        // Apple clients write vCard 3, which has no groups, and mark a group with an extension
+        // property.
         let kinds = ["KIND", "X-ADDRESSBOOKSERVER-KIND"];
         let is_group = kinds.iter().any(|name| self.whole().says(name, "group"));
         let kind = if is_group { ObjectKind::Group } else { ObjectKind::Contact };
         Ok(Facts { ident, kind, first: i64::MIN, last: i64::MAX, flags: 0 })
     }
 
-    /// Its text, without empty lines before it.
+    /// Serialises the card without leading blank lines.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut text = self.tree.to_bytes();
         let empty = text.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
@@ -74,7 +77,7 @@ impl<'a> Card<'a> {
         text
     }
 
-    /// Its text with some properties only (`CARDDAV:address-data`).
+    /// Serialises only the selected properties (`CARDDAV:address-data`).
     pub fn written_as(&self, only: &Selection) -> Vec<u8> {
         let mut tree = self.whole().copy();
         select(&mut tree, only);

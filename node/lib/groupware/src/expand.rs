@@ -1,4 +1,4 @@
-//! The dates of an object within a span, and the object as a program wants to have it (RFC 4791 §9.6).
+//! Recurrence expansion and partial retrieval for `CALDAV:calendar-data` (RFC 4791 §9.6).
 
 use std::collections::HashMap;
 
@@ -16,39 +16,42 @@ use crate::{
     zones::Zones,
 };
 
-/// Most dates of one object in an answer: each hour for six weeks, or each day for three years.
+/// The maximum number of instances of one object in a response: an hourly event for six weeks, or a
+/// daily one for three years.
 pub const MAX_ANSWERED: usize = 1_000;
 
-/// Dates of an object within a span, in their order. At most [`MAX_ANSWERED`].
+/// Returns up to [`MAX_EXPANDED_INSTANCES`] instances of an object within a time range, sorted by
+/// start time.
 pub fn dates<'c>(calendar: &'c Calendar<'_>, zones: &'c Zones, span: Span) -> Vec<Date<'c>> {
     let mut dates: Vec<_> = Series::new(calendar, zones).within(span).take(MAX_ANSWERED).collect();
     dates.sort_by_key(|date| (date.start, date.id));
     dates
 }
 
-/// What a program wants to have of a component (`CALDAV:comp`), or of a card.
+/// The parts of a component (`CALDAV:comp`) or of a card that a client has requested.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
-    /// `VCALENDAR`, `VEVENT` ...
+    /// The component name, such as `VCALENDAR` or `VEVENT`.
     pub name: String,
-    /// Names of properties, and whether without their value; `None`: all.
+    /// The property names, each with its `novalue` flag. `None` selects all properties.
     pub properties: Option<Vec<(String, bool)>>,
-    /// Components in it; `None`: all.
+    /// The subcomponents. `None` selects all of them.
     pub components: Option<Vec<Selection>>,
 }
 
-/// How a program wants to have an object (`CALDAV:calendar-data`).
+/// The options of a `CALDAV:calendar-data` request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// Each date of this span as a component of its own, in UTC and without rules.
+    /// Returns each instance in this range as a separate component, in UTC and without recurrence
+    /// rules.
     pub expand: Option<Span>,
-    /// Exceptions within this span only.
+    /// Returns only the overrides that affect this range.
     pub limit: Option<Span>,
-    /// Parts of it; `None`: all.
+    /// The parts to return. `None` selects the whole object.
     pub only: Option<Selection>,
 }
 
-/// The text of an object as a program wants to have it.
+/// Serialises an object according to the client's `calendar-data` options.
 pub fn written_as(calendar: &Calendar<'_>, zones: &Zones, wanted: &Wanted) -> Vec<u8> {
     if *wanted == Wanted::default() {
         return calendar.to_bytes();
@@ -71,7 +74,8 @@ pub fn written_as(calendar: &Calendar<'_>, zones: &Zones, wanted: &Wanted) -> Ve
     text
 }
 
-/// Leaves out what was not asked for. For cards too.
+/// Removes the properties and components that are not selected. This function also applies to
+/// cards.
 pub(crate) fn select(tree: &mut IcalCst<'_>, only: &Selection) {
     tree.items.retain_mut(|item| match item {
         IcalItem::Prop(line) => {
@@ -91,7 +95,7 @@ pub(crate) fn select(tree: &mut IcalCst<'_>, only: &Selection) {
     });
 }
 
-/// Takes away exceptions that neither lie in the span nor replace a date of it.
+/// Removes the overrides that neither overlap the range nor replace an instance in it.
 fn limit(tree: &mut IcalCst<'_>, calendar: &Calendar<'_>, zones: &Zones, span: Span) {
     let series = Series::new(calendar, zones);
     let kept: Vec<_> = series.touching(span).collect();
@@ -106,10 +110,11 @@ fn limit(tree: &mut IcalCst<'_>, calendar: &Calendar<'_>, zones: &Zones, span: S
     });
 }
 
-/// Lines that name other dates than the own.
+/// The properties that define or identify recurrence instances.
 const RULES: [&str; 5] = ["RRULE", "RDATE", "EXDATE", "EXRULE", "RECURRENCE-ID"];
 
-/// What all dates of an item have in common, without what was not asked for: each of them costs no more than what is written of it.
+/// Returns the selected content that all instances of a component share, so that each instance
+/// costs only as much as its output.
 fn shared<'c>(
     item: Component<'c>,
     is_series: bool,
@@ -126,7 +131,7 @@ fn shared<'c>(
     Some(part)
 }
 
-/// Writes one component for each date of a span.
+/// Writes one component for each instance in the range.
 fn expand(
     calendar: &Calendar<'_>,
     zones: &Zones,
@@ -141,7 +146,7 @@ fn expand(
     let is_series =
         series.repeats() || dates.iter().any(|date| date.item.first("RECURRENCE-ID").is_some());
     if series.bounds().is_none() {
-        // tasks without a date are always there
+        // Tasks without a date are always included.
         return calendar
             .items()
             .filter_map(|item| shared(item, false, only))
@@ -170,7 +175,8 @@ fn expand(
             }
         }
         text.extend(part.to_bytes());
-        // a thousand dates of an event with a long text
+        // A thousand instances of a large event could otherwise produce far more than the size
+        // limit.
         if text.len() > MAX_SIZE {
             break;
         }
@@ -178,7 +184,7 @@ fn expand(
 }
 
 impl<'c> Series<'c> {
-    /// Exceptions that lie in a span, or that replace a date of it.
+    /// Returns the overrides that overlap a range or replace an instance in it.
     fn touching(&self, span: Span) -> impl Iterator<Item = Component<'c>> {
         self.exceptions().filter_map(move |(date, changes_later_ones)| {
             let length = (date.end - date.start).max(DAY);

@@ -1,4 +1,4 @@
-//! What a store has to know of a calendar object, and whether a calendar can keep it.
+//! Validates calendar objects and extracts the metadata that the store indexes.
 
 use posthouse_mime::{Facts, ObjectKind};
 
@@ -10,7 +10,7 @@ use crate::{
     zones::Zones,
 };
 
-/// What an item is by the name of its component.
+/// Returns the object kind for a component name.
 pub fn kind(name: &str) -> Option<ObjectKind> {
     let kinds = [
         ("VEVENT", ObjectKind::Event),
@@ -20,7 +20,8 @@ pub fn kind(name: &str) -> Option<ObjectKind> {
     kinds.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim())).map(|(_, kind)| *kind)
 }
 
-/// Facts of an object that a program wants to store: one event, task or note with its exceptions (RFC 4791 §4.1).
+/// Validates an object and returns its metadata. The object must contain one event, task or note,
+/// with its overrides (RFC 4791 §4.1).
 pub fn facts(calendar: &Calendar<'_>, zones: &Zones) -> Result<Facts, Invalid> {
     let (kind, ident) = identity(calendar)?;
     let items = || calendar.items().filter(|item| !is_private_kind(*item));
@@ -50,12 +51,12 @@ pub fn facts(calendar: &Calendar<'_>, zones: &Zones) -> Result<Facts, Invalid> {
     Ok(Facts { ident, kind, first, last, flags })
 }
 
-/// Programs may add components of their own, which nobody else knows.
+/// Returns whether a component is a client-specific `X-` extension.
 fn is_private_kind(item: Component<'_>) -> bool {
     item.name().trim().get(..2).is_some_and(|start| start.eq_ignore_ascii_case("X-"))
 }
 
-/// What the object is and its UID, if it is one thing.
+/// Returns the kind and UID that all components must share, and enforces the per-object limits.
 fn identity(calendar: &Calendar<'_>) -> Result<(ObjectKind, String), Invalid> {
     if calendar.has_more() {
         return Err(Invalid::Several);

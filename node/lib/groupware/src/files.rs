@@ -1,4 +1,4 @@
-//! Calendar files: many events in one text, to be taken in or handed out.
+//! Splits and joins iCalendar files with many objects, for import and export.
 
 use std::collections::HashMap;
 
@@ -16,14 +16,16 @@ use crate::{
     zones::{MAX_DEFINITION, Zone, Zones},
 };
 
-/// How many times larger than one object a file may be: ten years of a busy calendar have 11 MB, an address book with pictures has 40.
+/// The ratio of the file limits to the object limits. Ten years of a busy calendar take 11 MB, and
+/// an address book with photos takes 40 MB.
 pub(crate) const OBJECTS: usize = 3;
-/// Most bytes of a file that is taken in.
+/// The maximum size of an imported file, in bytes.
 pub const MAX_FILE: usize = OBJECTS * MAX_SIZE;
-/// Lines with times that are told on the clock of a calendar.
+/// The properties to which the file's default time zone applies.
 const TIMES: [&str; 5] = ["DTSTART", "DTEND", "RECURRENCE-ID", "RDATE", "EXDATE"];
 
-/// Events, tasks and notes of a file, each as it can be stored alone. Those without a UID get one from `uid`.
+/// Splits a file into events, tasks and notes that can each be stored separately. Components
+/// without a UID get one from `uid`.
 pub fn split(
     text: &[u8],
     zones: &Zones,
@@ -37,13 +39,13 @@ pub fn split(
     let (mut objects, mut size) = (Vec::new(), 0);
     for calendar in calendars {
         let whole = Component(calendar);
-        // Google's and Apple's files tell their zone in a line of their own
+        // Google and Apple exports name their default time zone in this property.
         let zone = whole.text("X-WR-TIMEZONE").and_then(|name| zones.named(name.trim()));
         let definitions: HashMap<String, &IcalCst<'_>> = (whole.components())
             .filter(|part| part.is("VTIMEZONE"))
             .filter_map(|part| Some((part.text("TZID")?.trim().to_owned(), part.0)))
             .collect();
-        // some programs give a task the UID of its event
+        // The kind is part of the key because some clients give a task the UID of its event.
         let mut found: HashMap<(ObjectKind, String), usize> = HashMap::new();
         let mut grouped: Vec<Vec<IcalCst<'_>>> = Vec::new();
         for item in whole.components() {
@@ -66,7 +68,8 @@ pub fn split(
         }
         for parts in grouped {
             let object = object(whole, &definitions, parts, zones);
-            // each of them gets the zones that the file has once
+            // Each object gets its own copy of the time zones, so the output can be much larger
+            // than the file.
             size += object.len();
             if size > 4 * MAX_FILE {
                 return Err(Invalid::TooLarge);
@@ -77,7 +80,7 @@ pub fn split(
     Ok(objects)
 }
 
-/// Parts of one UID with the time zones that they use.
+/// Builds an object from the components of one UID and the time zones that they use.
 fn object<'c>(
     whole: Component<'c>,
     definitions: &HashMap<String, &IcalCst<'c>>,
@@ -102,7 +105,7 @@ fn object<'c>(
     tree.to_bytes()
 }
 
-/// Names of zones that parts use.
+/// Returns the distinct TZID parameters of the components.
 fn used(parts: &[IcalCst<'_>]) -> Vec<String> {
     let lines = parts.iter().flat_map(|part| Component(part).properties());
     let mut names: Vec<String> =
@@ -112,8 +115,8 @@ fn used(parts: &[IcalCst<'_>]) -> Vec<String> {
     names
 }
 
-/// Tells times without a zone on the clock of a calendar, and the beginning of a series that is told in UTC: or else it would move by
-/// an hour in summer.
+/// Assigns `zone` to floating times. The UTC times of a recurring component are converted too,
+/// because its instances would otherwise shift by an hour with daylight saving time.
 fn tell(part: &mut IcalCst<'_>, zone: &Zone) {
     let repeats = Component(part).first("RRULE").is_some();
     let lines = part.items.iter_mut().filter_map(|item| match item {
@@ -141,7 +144,7 @@ fn tell(part: &mut IcalCst<'_>, zone: &Zone) {
     }
 }
 
-/// One file of many objects, for whoever subscribes to a calendar or takes it along.
+/// Joins objects into one file, for a calendar subscription or an export.
 pub fn joined<'c>(
     objects: impl IntoIterator<Item = &'c Calendar<'c>>,
     name: &str,
@@ -153,13 +156,13 @@ pub fn joined<'c>(
     for line in ["NAME", "X-WR-CALNAME"] {
         head.push_line(IcalLine::text(line, escaped(name)));
     }
-    // zones first: some programs read a file once, from its beginning
+    // Time zones are written first because some clients parse a file in a single pass.
     let (mut defined, mut items) = (HashMap::<String, Vec<u8>>::new(), Vec::new());
     for calendar in objects {
         let parts: Vec<IcalCst<'_>> = calendar.items().map(|item| item.copy()).collect();
         let mut names = HashMap::new();
         for used in used(&parts) {
-            // names that we know always mean the same
+            // A known TZID always has the same definition.
             let is_known = zones.named(&used).is_some();
             if is_known && defined.contains_key(&used) {
                 continue;
@@ -172,7 +175,7 @@ pub fn joined<'c>(
                 (false, Some(own)) => own.0.to_bytes(),
                 _ => zones.definition(&used, now).unwrap_or_default().into_bytes(),
             };
-            // the same name for different zones: each program has its own "Customized Time Zone"
+            // Different zones can share a TZID: each client has its own "Customized Time Zone".
             let mut name = used.clone();
             for number in 2..100 {
                 if defined.get(&name).is_none_or(|known| *known == text) {
@@ -249,7 +252,7 @@ mod tests {
         let zones = Zones::default();
         let objects = split(file.as_bytes(), &zones, || "new".into()).unwrap();
         let found: Vec<_> = objects.iter().map(|text| starts(text, &zones)).collect();
-        // nine o'clock in Berlin, in winter too
+        // The event is at 09:00 in Berlin, in winter too.
         let series = ["20260928T070000", "20261029T080000", "20261128T080000"].map(str::to_owned);
         let single = |time: &str| vec![time.to_owned()];
         assert_eq!(

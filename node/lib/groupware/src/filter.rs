@@ -1,88 +1,79 @@
-//! What to find among calendar objects and cards (RFC 4791 §9.7, RFC 6352 §10.5), as values.
+//! Query filters for calendar objects and cards (RFC 4791 §9.7, RFC 6352 §10.5).
 
-/// Seconds since the Unix epoch; the end does not belong to it.
+/// A half-open time range, in seconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// Beginning; [`i64::MIN`] if open.
+    /// The inclusive start, or [`i64::MIN`] if unbounded.
     pub from: i64,
-    /// End; [`i64::MAX`] if open.
+    /// The exclusive end, or [`i64::MAX`] if unbounded.
     pub to: i64,
 }
 
-/// A text that is looked for.
+/// A `text-match` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TextMatch {
-    /// The text.
     pub text: String,
-    /// How it is compared with a value.
     pub how: MatchType,
-    /// Letters are compared as they are (`i;octet`), not without their case.
+    /// Whether the collation is `i;octet` rather than a case-insensitive one.
     pub exact: bool,
-    /// What does not match is meant.
+    /// Whether the result is inverted (`negate-condition`).
     pub negate: bool,
 }
 
-/// Where a text has to be within a value.
+/// The `match-type` of a text match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MatchType {
-    /// It is the whole value.
     Equals,
-    /// Anywhere.
     Contains,
-    /// At the beginning.
     StartsWith,
-    /// At the end.
     EndsWith,
 }
 
-/// Conditions on a component and on what is in it: all have to hold.
+/// A `comp-filter`. All of its conditions must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ComponentFilter {
-    /// `VCALENDAR`, `VEVENT`, `VALARM` ...
+    /// The component name, such as `VCALENDAR`, `VEVENT` or `VALARM`.
     pub name: String,
-    /// There must be none; nothing else counts then.
+    /// Matches only if the component is absent. The other conditions are then ignored.
     pub absent: bool,
-    /// One of its dates lies here.
+    /// The range that one of the component's instances must overlap.
     pub span: Option<Span>,
-    /// On its properties.
     pub properties: Vec<PropertyFilter>,
-    /// On components in it.
     pub components: Vec<ComponentFilter>,
 }
 
-/// Conditions on a property.
+/// A `prop-filter`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PropertyFilter {
-    /// `SUMMARY`, `EMAIL` ...
+    /// The property name, such as `SUMMARY` or `EMAIL`.
     pub name: String,
-    /// There must be none; nothing else counts then.
+    /// Matches only if the property is absent. The other conditions are then ignored.
     pub absent: bool,
-    /// Its moment lies here.
+    /// The range that must contain the property's time.
     pub span: Option<Span>,
-    /// On its value.
+    /// The conditions on the property value.
     pub texts: Vec<TextMatch>,
-    /// On its parameters.
     pub parameters: Vec<ParameterFilter>,
-    /// One of the conditions is enough (CardDAV's `anyof`).
+    /// Whether one matching condition is sufficient (CardDAV `anyof`).
     pub any: bool,
 }
 
-/// Conditions on a parameter.
+/// A `param-filter`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParameterFilter {
-    /// `TYPE`, `PARTSTAT` ...
+    /// The parameter name, such as `TYPE` or `PARTSTAT`.
     pub name: String,
-    /// There must be none.
+    /// Matches only if the parameter is absent.
     pub absent: bool,
-    /// On its value.
+    /// The condition on the parameter value.
     pub text: Option<TextMatch>,
 }
 
-/// What cards are looked for.
+/// The filter of an `addressbook-query`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CardFilter {
-    /// Conditions; none: all cards.
+    /// The conditions. An empty list matches every card.
     pub properties: Vec<PropertyFilter>,
-    /// All of them have to hold, not only one.
+    /// Whether all conditions must match (`allof`) rather than one.
     pub all: bool,
 }

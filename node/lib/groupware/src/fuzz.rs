@@ -1,4 +1,4 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Fuzzing entry points. Each one panics if an invariant is violated.
 
 use std::sync::LazyLock;
 
@@ -12,16 +12,19 @@ use crate::{
     matches, message, sharing, widest, written_as,
 };
 
-/// The first of June 2026.
+/// 1 June 2026, in seconds since the Unix epoch.
 const NOW: i64 = 1_780_272_000;
 const YEAR: Span = Span { from: NOW, to: NOW + 366 * 86_400 };
 
-/// Read once: most of the time would go into it.
+/// The time zones are loaded once, because loading would otherwise dominate the run time.
 static ZONES: LazyLock<Zones> =
     LazyLock::new(|| Zones::default().at("Europe/Berlin").unwrap_or_default());
 
-/// Takes any bytes as an object of a calendar, and does everything with it. What is not changed stays as it was; all dates lie
-/// where the facts say; a message that is sent can be read, and changes nothing when it comes twice.
+/// Parses arbitrary bytes as a calendar object and runs every operation on it.
+///
+/// The function checks that the object round-trips unchanged, that all instances lie within the
+/// range in its metadata, and that each generated iTIP message can be parsed and has no effect when
+/// it is delivered a second time.
 pub fn calendar(data: &[u8]) {
     crate::js::fuzz(data, &ZONES);
     let Ok(calendar) = Calendar::parse(data) else { return };
@@ -66,7 +69,8 @@ pub fn calendar(data: &[u8]) {
     meeting(&calendar, zones);
 }
 
-/// Its organiser sends it, its first guest gets it twice and answers.
+/// Sends the organizer's messages, delivers each one twice to its first attendee, and processes the
+/// reply.
 fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
     let organizer = calendar.items().find_map(|item| crate::address(item.first("ORGANIZER")?));
     let Some(organizer) = organizer else { return };
@@ -97,7 +101,7 @@ fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
     let _ = itip::removed(calendar, owner, true);
 }
 
-/// Takes any bytes as a file of contacts. Each of them can be stored alone, and then reads as itself.
+/// Parses arbitrary bytes as a vCard file, and checks that each card round-trips on its own.
 pub fn contacts(data: &[u8]) {
     crate::js::fuzz(data, &ZONES);
     let Ok(found) = cards(data) else { return };
@@ -129,7 +133,7 @@ pub fn contacts(data: &[u8]) {
     }
 }
 
-/// Objects to begin with.
+/// The seed corpus for calendar objects.
 pub const CALENDARS: &[&[u8]] = &[
     b"BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VTIMEZONE\r\nTZID:Own\r\nBEGIN:STANDARD\r\nDTSTART:16010101T030000\r\n\
       TZOFFSETFROM:+0200\r\nTZOFFSETTO:+0100\r\nRRULE:FREQ=YEARLY;BYDAY=-1SU;BYMONTH=10\r\nEND:STANDARD\r\nEND:VTIMEZONE\r\n\
@@ -145,7 +149,7 @@ pub const CALENDARS: &[&[u8]] = &[
       X-MICROSOFT-CDO-BUSYSTATUS:OOF\nEND:VEVENT\nEND:VCALENDAR\n",
 ];
 
-/// Cards to begin with.
+/// The seed corpus for cards.
 pub const CONTACTS: &[&[u8]] = &[
     b"BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Anna\r\nitem1.EMAIL;TYPE=\"WORK,x\":anna@example.org\r\nEND:VCARD\r\n",
     b"BEGIN:VCARD\nVERSION:4.0\nUID:urn:uuid:1\nKIND:group\nFN:Team\nEND:VCARD\nBEGIN:VCARD\nVERSION:2.1\nN;ENCODING=QUOTED-PRINTABLE:=C3=\n=A4\nEND:VCARD\n",
@@ -158,7 +162,7 @@ mod tests {
 
     use super::*;
 
-    /// What programs write, and what breaks readers.
+    /// Fragments that clients write or that tend to break parsers.
     const PIECES: [&[u8]; 24] = [
         b"\r\n",
         b"\n ",

@@ -1,4 +1,5 @@
-//! Meetings: who is told what when an event changes, and what arriving messages change (RFC 5546, RFC 6638).
+//! iTIP scheduling (RFC 5546, RFC 6638): generates the messages that a change to an event requires,
+//! and applies incoming messages.
 
 mod answer;
 mod guest;
@@ -24,19 +25,19 @@ use crate::{
 };
 use meeting::Meeting;
 
-/// What a message about a meeting wants.
+/// The method of an iTIP message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
-    /// Come, or: it has changed.
+    /// An invitation or an update.
     Request,
-    /// It does not take place, or without you.
+    /// The event is cancelled, or the recipient is removed from it.
     Cancel,
-    /// I come, or I do not.
+    /// An attendee's participation status.
     Reply,
 }
 
 impl Method {
-    /// Its name in METHOD.
+    /// Returns the value of the METHOD property.
     pub fn name(self) -> &'static str {
         match self {
             Self::Request => "REQUEST",
@@ -46,32 +47,31 @@ impl Method {
     }
 }
 
-/// A message that has to be sent.
+/// An iTIP message to be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outgoing {
-    /// What it wants.
     pub method: Method,
-    /// Whether who gets it knew of the event before.
+    /// Whether the recipients already know the event.
     pub is_update: bool,
-    /// Address of the organiser, or of the guest who answers.
+    /// The address of the organizer, or of the replying attendee.
     pub from: String,
-    /// Address of who has written it in that name, if somebody else has.
+    /// The address of the delegate who acts on behalf of `from`, if any.
     pub by: Option<String>,
-    /// Who gets it.
+    /// The recipient addresses.
     pub to: Vec<String>,
-    /// The object, with METHOD and time zones.
+    /// The iCalendar object, including METHOD and time zones.
     pub object: Vec<u8>,
 }
 
 impl Outgoing {
-    /// The same, written by a deputy (SENT-BY, RFC 5545 §3.2.18).
+    /// Marks the message as sent by a delegate (SENT-BY, RFC 5545 §3.2.18).
     pub fn sent_by(self, deputy: &str) -> Self {
         let Ok(calendar) = Calendar::parse(&self.object) else { return self };
         let mut changed = calendar.editable();
         let name = if self.method == Method::Reply { "ATTENDEE" } else { "ORGANIZER" };
         for at in 0..changed.tree.items.len() {
             let part = object::part_at(&mut changed.tree, at);
-            // an answer has no other guest than who answers
+            // A reply lists only the replying attendee.
             let lines = part.into_iter().flat_map(object::people_lines);
             for line in lines.filter(|line| Property(line).is(name)) {
                 put_parameter(line, "SENT-BY", &format!("mailto:{deputy}"));
@@ -82,28 +82,28 @@ impl Outgoing {
     }
 }
 
-/// What storing an object leads to.
+/// The scheduling effects of storing an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scheduled {
-    /// What has to be stored instead of what was sent; `None`: that. Whoever sent it must not be told an ETag then.
+    /// The data to store in place of the request body, or `None` to store the body unchanged. If
+    /// the data is replaced, the client must not be sent an ETag.
     pub instead: Option<Vec<u8>>,
-    /// What has to be sent.
+    /// The messages to send.
     pub messages: Vec<Outgoing>,
-    /// A guest has answered for the first time, and changed nothing else: `Schedule-Tag` stays. A program that has not seen the answer
-    /// can save, and does not take it back.
+    /// Whether the only change is an attendee's first reply. `Schedule-Tag` then stays the same, so
+    /// a client that has not seen the reply can still save, and does not revert it.
     pub only_answers: bool,
 }
 
-/// Why a change is not allowed.
+/// The reason why a change to a scheduling object is not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// A guest moved a meeting.
+    /// An attendee tried to change the time of a meeting. The value is the organizer's address.
     #[error("Only {0}, who organises this event, can change when it takes place.")]
     NotYours(String),
-    /// The organiser was replaced.
     #[error("The organiser of an event cannot be changed.")]
     OtherOrganizer,
-    /// Each guest would get another message.
+    /// The change would need too many distinct messages, or messages that are too large in total.
     #[error(
         "The guests of this event are invited to its dates in more than {} different ways.",
         organizer::MAX_MESSAGES
@@ -112,7 +112,7 @@ pub enum Refused {
 }
 
 impl Refused {
-    /// Name of the precondition that failed (RFC 6638 §3.2.4).
+    /// Returns the name of the failed precondition (RFC 6638 §3.2.4).
     pub fn condition(&self) -> &'static str {
         match self {
             Self::NotYours(_) | Self::OtherOrganizer => "allowed-attendee-scheduling-object-change",
@@ -121,14 +121,14 @@ impl Refused {
     }
 }
 
-/// Whose calendar it is, and when.
+/// The owner of the calendar, with the time context of the operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Owner<'a> {
-    /// All addresses, aliases too, in small letters.
+    /// All of the owner's addresses, including aliases, in lower case.
     pub addresses: &'a [String],
-    /// Zones, with that of the calendar.
+    /// The time zones, with that of the calendar as the default.
     pub zones: &'a Zones,
-    /// The present moment, in seconds since the Unix epoch.
+    /// The current time, in seconds since the Unix epoch.
     pub now: i64,
     /// The modification time of the stored object, or another upper bound for the DTSTAMP of earlier messages about it. See [`next_stamp`].
     pub previous: Option<i64>,
@@ -145,7 +145,7 @@ impl Owner<'_> {
     }
 }
 
-/// What follows when the owner stores an object in place of another, or of none.
+/// Computes the scheduling effects of storing `new`, which replaces `old` if there is one.
 pub fn stored(
     old: Option<&Calendar<'_>>,
     new: &Calendar<'_>,
@@ -174,7 +174,8 @@ pub fn stored(
     Ok(scheduled)
 }
 
-/// What follows when the owner removes an object. `answer` is false if the program asked to be silent (`Schedule-Reply: F`).
+/// Returns the messages to send when the owner removes an object. `send_reply` is false if the
+/// client sent `Schedule-Reply: F`.
 pub fn removed(
     old: &Calendar<'_>,
     owner: Owner<'_>,
@@ -189,14 +190,15 @@ pub fn removed(
     }
 }
 
-/// In whose name a message is written: that of its organiser or, if it is an answer, that of its guest.
+/// Returns the address on whose behalf a message is sent: the attendee for a REPLY, and the
+/// organizer otherwise.
 pub fn author(message: &Calendar<'_>) -> Option<String> {
     let name = if message.whole().says("METHOD", "REPLY") { "ATTENDEE" } else { "ORGANIZER" };
     message.items().find_map(|item| people::address(item.first(name)?))
 }
 
-/// The single dates of a series that a message is about, by their moments; `None` if it is about all of it.
-/// The recurrence IDs are resolved against `stored`.
+/// Returns the recurrence IDs of the instances that a message concerns, or `None` if it concerns
+/// the whole event. The recurrence IDs are resolved against `stored`.
 pub fn single_dates(
     message: &Calendar<'_>,
     stored: &Calendar<'_>,
@@ -209,7 +211,7 @@ pub fn single_dates(
     }
 }
 
-/// The single dates of a series that the owner has declined.
+/// Returns the recurrence IDs of the overrides that the owner has declined.
 pub fn declined_dates(calendar: &Calendar<'_>, owner: Owner<'_>) -> Vec<i64> {
     let meeting = Meeting::new(calendar, owner.zones);
     let declined = |item: &&meeting::Item<'_>| {
@@ -218,12 +220,13 @@ pub fn declined_dates(calendar: &Calendar<'_>, owner: Owner<'_>) -> Vec<i64> {
     meeting.items.iter().filter(declined).filter_map(|item| item.id).collect()
 }
 
-/// Whether the server sends messages for a line, or its program does that, or nobody (RFC 6638 §7.1).
+/// Returns whether the server is the scheduling agent for an ORGANIZER or ATTENDEE property
+/// (RFC 6638 §7.1).
 fn is_ours(line: Property<'_>) -> bool {
     !line.has("SCHEDULE-AGENT", "CLIENT") && !line.has("SCHEDULE-AGENT", "NONE")
 }
 
-/// Addresses of everybody who is named in a calendar's items: organisers and guests.
+/// Returns the sorted, distinct addresses of all organizers and attendees.
 pub fn people(calendar: &Calendar<'_>) -> Vec<String> {
     let organizers = calendar.items().filter_map(|item| item.first("ORGANIZER"));
     let mut all: Vec<String> = organizers.filter_map(people::address).collect();
@@ -233,7 +236,7 @@ pub fn people(calendar: &Calendar<'_>) -> Vec<String> {
     all
 }
 
-/// Addresses of all guests of a calendar's items but its owner, for whoever wants to show them.
+/// Returns the sorted, distinct addresses of all attendees.
 pub fn guests(calendar: &Calendar<'_>) -> Vec<String> {
     let lines = calendar.items().flat_map(|item| item.all("ATTENDEE"));
     let mut guests: Vec<String> = lines.filter_map(people::address).collect();

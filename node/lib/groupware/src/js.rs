@@ -1,7 +1,9 @@
-//! Objects as JSON: JSCalendar (RFC 8984 and its revision) and JSContact (RFC 9553).
+//! JSON representations of stored objects: JSCalendar (RFC 8984 and its revision) and JSContact
+//! (RFC 9553).
 //!
-//! What is stored is iCalendar and vCard, so there is no conversion back. A change compares the wanted record with the one that the text
-//! gives, and rewrites the lines of those properties that differ. Everything else stays to the byte.
+//! The stored formats are iCalendar and vCard, and there is no full conversion back from JSON. An
+//! update compares the requested record with the one derived from the stored data, and rewrites
+//! only the lines of the properties that differ. All other lines are preserved byte for byte.
 
 mod alerts;
 mod card;
@@ -20,24 +22,25 @@ pub use entry::{Dated, Entry, new_entry};
 pub use times::{from_utc, local_time, written_time};
 pub use words::{Field, Sought, Words};
 
-/// A property of a record cannot be stored as it is.
+/// A property of a record has a value that cannot be stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{property} {why}")]
 pub struct Unfit {
-    /// Which.
+    /// The name of the property.
     pub property: String,
-    /// The rest of a sentence that begins with its name.
+    /// The rest of a sentence that begins with the property name.
     pub why: &'static str,
 }
 
-/// The same, before it is known which property it is about.
+/// A result whose error does not yet name the property. See [`PropertyError`].
 type Fit<T = ()> = Result<T, &'static str>;
 
 fn about<T>(property: &str, fit: Fit<T>) -> Result<T, Unfit> {
     fit.map_err(|why| Unfit { property: property.to_owned(), why })
 }
 
-/// Reads any bytes as an object, and stores its record as a new one and over itself.
+/// Parses arbitrary bytes as an object, and writes its record both as a new object and as an update
+/// of itself.
 pub(crate) fn fuzz(bytes: &[u8], zones: &crate::Zones) {
     if let Ok(calendar) = crate::Calendar::parse(bytes)
         && let Some(entry) = Entry::new(&calendar, zones)

@@ -1,18 +1,20 @@
-//! What calendars and contacts mean: facts, recurrence, time zones, free and busy, invitations.
+//! Calendar and contact semantics: iCalendar and vCard parsing, recurrence, time zones, free/busy
+//! and scheduling.
 //!
-//! No IO, no clock, no protocol. The library that reads iCalendar and vCard is used here only.
+//! This crate performs no I/O, reads no clock and implements no network protocol. It is the only
+//! user of the library that parses iCalendar and vCard.
 //!
-//! | what | where |
+//! | Topic | Items |
 //! | --- | --- |
-//! | an object as a program sends it, and what a store has to know of it | [`Calendar`], [`facts()`], [`Card`] |
-//! | what the clocks show where | [`Zones`]: one for the whole program, with [`Zones::at`] for each calendar |
-//! | its dates; the object as a program wants it | [`dates`], [`written_as`] |
-//! | what programs look for | [`widest`] for the store, then [`matches()`]; [`card_matches`] |
-//! | free and busy, rooms | [`busy`], [`booking`] |
-//! | invitations | [`itip`]: what follows from a change, and from a message; [`message`] makes the mail |
-//! | events, tasks, notes and cards as JSON | [`js`] |
-//! | other people's eyes | [`sharing`] |
-//! | whole files, and which of two versions is newer | [`files`], [`revised()`] |
+//! | Parsed objects, and the metadata that the store indexes | [`Calendar`], [`extract_metadata()`], [`Card`] |
+//! | Time zones | [`TimeZones`]: one per process, with [`TimeZones::with_default`] for each calendar |
+//! | Recurrence expansion and partial retrieval | [`instances`], [`render_calendar_data`] |
+//! | Queries | [`candidate_range`] for the store, then [`matches()`]; [`card_matches`] |
+//! | Free/busy and resource booking | [`free_busy`], [`booking`] |
+//! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
+//! | JSCalendar and JSContact | [`js`] |
+//! | Shared calendars | [`sharing`] |
+//! | Import, export and revision comparison | [`ics_file`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
 
 pub mod booking;
@@ -54,5 +56,5 @@ pub use series::Date;
 pub use versions::Version;
 pub use zones::{Zone, Zones};
 
-/// Who wrote an object: PRODID.
+/// The PRODID of the objects that this server generates.
 pub(crate) const PRODUCT: &str = "-//Posthouse//Calendar//EN";

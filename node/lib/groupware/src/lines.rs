@@ -1,6 +1,7 @@
-//! Content lines of iCalendar and vCard, which are written alike: components, their properties and their parameters.
+//! The content line syntax that iCalendar and vCard share: components, properties and parameters.
 //!
-//! Everything else in this crate reads objects through these types, so that the library behind them can be replaced here.
+//! The rest of this crate reads objects through these types, so that the underlying parser library
+//! can be replaced here.
 
 use std::borrow::Cow;
 
@@ -12,31 +13,31 @@ use ical::tree::{
     wire::IcalWire,
 };
 
-/// `VEVENT`, `VALARM`, `VCARD` ... and what is in it.
+/// A component, such as `VEVENT`, `VALARM` or `VCARD`.
 #[derive(Clone, Copy, Debug)]
 pub struct Component<'c>(pub(crate) &'c IcalCst<'c>);
 
-/// A line of a component.
+/// A property of a component.
 #[derive(Clone, Copy, Debug)]
 pub struct Property<'c>(pub(crate) &'c IcalLine<'c>);
 
 impl<'c> Component<'c> {
-    /// A copy that may be changed.
+    /// Returns a copy that can be edited safely.
     pub(crate) fn copy(self) -> IcalCst<'c> {
         copy(self.0)
     }
 
-    /// Its name as it is written.
+    /// Returns the component name as written.
     pub fn name(self) -> Cow<'c, str> {
         self.0.begin.as_ref().map(|line| line.raw_value_str()).unwrap_or_default()
     }
 
-    /// Whether it has this name, whatever the case.
+    /// Compares the component name, ignoring case.
     pub fn is(self, name: &str) -> bool {
         self.name().trim().eq_ignore_ascii_case(name)
     }
 
-    /// All of its lines, without those of components in it.
+    /// Returns the component's own properties, without those of its subcomponents.
     pub fn properties(self) -> impl Iterator<Item = Property<'c>> {
         self.0.items.iter().filter_map(|item| match item {
             IcalItem::Prop(line) => Some(Property(line)),
@@ -44,32 +45,32 @@ impl<'c> Component<'c> {
         })
     }
 
-    /// Lines of one name.
     pub fn all(self, name: &'c str) -> impl Iterator<Item = Property<'c>> {
         self.properties().filter(move |property| property.is(name))
     }
 
-    /// The first line of a name.
+    /// Returns the first property called `name`.
     pub fn first(self, name: &str) -> Option<Property<'c>> {
         self.properties().find(|property| property.is(name))
     }
 
-    /// Text of the first line of a name; `None` if there is none, or if it is empty.
+    /// Returns the unescaped value of the first property called `name`, or `None` if it is missing
+    /// or blank.
     pub fn text(self, name: &str) -> Option<Cow<'c, str>> {
         self.first(name).map(Property::text).filter(|text| !text.trim().is_empty())
     }
 
-    /// Whether the first line of a name has this value, whatever the case.
+    /// Returns whether the first property called `name` has this value, ignoring case.
     pub fn says(self, name: &str, value: &str) -> bool {
         self.first(name).is_some_and(|line| line.value().trim().eq_ignore_ascii_case(value))
     }
 
-    /// The whole number that the first line of a name has; 0 if there is none.
+    /// Returns the integer value of the first property called `name`, or 0 if there is none.
     pub(crate) fn number(self, name: &str) -> i64 {
         self.first(name).and_then(|line| line.value().trim().parse().ok()).unwrap_or(0)
     }
 
-    /// Components in it.
+    /// Returns the subcomponents.
     pub fn components(self) -> impl Iterator<Item = Component<'c>> {
         self.0.items.iter().filter_map(|item| match item {
             IcalItem::Component(child) => Some(Component(child)),
@@ -79,41 +80,41 @@ impl<'c> Component<'c> {
 }
 
 impl<'c> Property<'c> {
-    /// Its name, without the group that Apple's programs put before it (`item1.EMAIL`).
+    /// Returns the property name without the group prefix that Apple clients add (`item1.EMAIL`).
     pub fn name(self) -> &'c str {
         let name = self.0.name.get();
         name.rsplit_once('.').map_or(name, |(_, name)| name)
     }
 
-    /// Whether it has this name, whatever the case.
+    /// Compares the property name, ignoring case.
     pub fn is(self, name: &str) -> bool {
         self.name().eq_ignore_ascii_case(name)
     }
 
-    /// Its value as it is written.
+    /// Returns the raw value.
     pub fn value(self) -> Cow<'c, str> {
         self.0.raw_value_str()
     }
 
-    /// Its value as a person reads it.
+    /// Returns the unescaped value.
     pub fn text(self) -> Cow<'c, str> {
         self.0.value.decode()
     }
 
-    /// Values of a parameter; `None` if it has no such parameter.
+    /// Returns all values of a parameter, or `None` if the parameter is absent.
     pub fn parameters(self, name: &str) -> Option<Vec<Cow<'c, str>>> {
         let mut found = self.0.params.iter().filter(|node| is_named(node, name)).peekable();
         found.peek()?;
         Some(found.flat_map(|node| &node.values).map(|value| plain(value.get())).collect())
     }
 
-    /// The first value of a parameter.
+    /// Returns the first value of a parameter.
     pub fn parameter(self, name: &str) -> Option<Cow<'c, str>> {
         let node = self.0.params.iter().find(|node| is_named(node, name))?;
         Some(node.values.first().map(|value| plain(value.get())).unwrap_or_default())
     }
 
-    /// Whether a parameter has this value, whatever the case.
+    /// Returns whether a parameter has this value, ignoring case.
     pub fn has(self, name: &str, value: &str) -> bool {
         self.parameter(name).is_some_and(|found| found.trim().eq_ignore_ascii_case(value))
     }
@@ -123,7 +124,7 @@ fn is_named(node: &IcalParamNode<'_>, name: &str) -> bool {
     node.name.get().eq_ignore_ascii_case(name)
 }
 
-/// A parameter's value without quotes and the escapes of RFC 6868.
+/// Removes the quotes and RFC 6868 escapes from a parameter value.
 fn plain(text: &str) -> Cow<'_, str> {
     let text = text.strip_prefix('"').map_or(text, |text| text.strip_suffix('"').unwrap_or(text));
     if !text.contains('^') {
@@ -145,7 +146,7 @@ fn plain(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// A parameter's value as it is written (RFC 5545 §3.2, RFC 6868).
+/// Escapes and quotes a parameter value (RFC 5545 §3.2, RFC 6868).
 pub(crate) fn quoted(text: &str) -> String {
     let text = text.replace('^', "^^").replace('"', "^'").replace("\r\n", "^n").replace('\n', "^n");
     let text: String = text.chars().filter(|letter| !letter.is_control()).collect();
@@ -155,7 +156,7 @@ pub(crate) fn quoted(text: &str) -> String {
     }
 }
 
-/// A text as values have it (RFC 5545 §3.3.11).
+/// Escapes a TEXT value (RFC 5545 §3.3.11).
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.replace("\r\n", "\n").chars() {
@@ -170,7 +171,7 @@ pub(crate) fn escaped(text: &str) -> String {
     out
 }
 
-/// Lines as they go out: of at most 75 octets (RFC 5545 §3.1), none of them cut within a letter.
+/// Folds lines to at most 75 octets (RFC 5545 §3.1), without splitting a character.
 pub(crate) fn folded(lines: &[String]) -> String {
     let mut out = String::with_capacity(lines.iter().map(|line| line.len() + 2).sum());
     for line in lines {
@@ -188,15 +189,18 @@ pub(crate) fn folded(lines: &[String]) -> String {
     out
 }
 
-/// A copy that may be changed.
+/// Returns a copy that can be edited safely.
 pub(crate) fn copy<'c>(tree: &IcalCst<'c>) -> IcalCst<'c> {
     let mut tree = tree.clone();
     settle(&mut tree);
     tree
 }
 
-/// Makes a tree ready for changes. Some lines begin with a space and stand for themselves all the same, because of how the one before them
-/// ends; once another comes between, they would become the end of that.
+/// Prepares a tree for editing.
+///
+/// A line can begin with white space without being a continuation, because of how the previous line
+/// ends. If another line were inserted before it, it would become a continuation of that line, so
+/// its original formatting is discarded.
 pub(crate) fn settle(tree: &mut IcalCst<'_>) {
     let upright = |line: &mut IcalLine<'_>| {
         if !line.wire.is_empty() && line.to_string().starts_with([' ', '\t']) {
@@ -213,13 +217,13 @@ pub(crate) fn settle(tree: &mut IcalCst<'_>) {
     }
 }
 
-/// Changes to lines: what they do not name stays as it was, to the byte.
+/// Edits the properties of a component. All other content is preserved byte for byte.
 pub(crate) trait Edit {
-    /// Gives the first line of a name this value; makes one if there is none.
+    /// Sets the value of the first property called `name`, creating it if necessary.
     fn put(&mut self, name: &str, value: &str);
-    /// The same, and gives it these parameters and no others.
+    /// Sets the value like `set_property`, and replaces all parameters.
     fn put_whole(&mut self, name: &str, parameters: &[(&str, &str)], value: &str);
-    /// Takes away all lines of a name.
+    /// Removes all properties called `name`.
     fn drop(&mut self, name: &str);
 }
 
@@ -265,7 +269,7 @@ impl Edit for IcalCst<'_> {
     }
 }
 
-/// Gives a line's parameter this value; an empty one takes it away.
+/// Sets a parameter. An empty value removes it.
 pub(crate) fn put_parameter(line: &mut IcalLine<'_>, name: &str, value: &str) {
     let found = line.params.iter_mut().find(|node| is_named(node, name));
     match found {

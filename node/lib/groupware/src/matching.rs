@@ -1,4 +1,5 @@
-//! Whether an object or a card is what a program looks for (RFC 4791 §9.7 to §9.9, RFC 6352 §10.5).
+//! Evaluates query filters against calendar objects and cards (RFC 4791 §9.7 to §9.9,
+//! RFC 6352 §10.5).
 
 use std::cell::{OnceCell, RefCell};
 
@@ -14,24 +15,27 @@ use crate::{
     zones::Zones,
 };
 
-/// Most times that an alarm is repeated.
+/// The maximum REPEAT count of an alarm.
 const MAX_REPEATS: i64 = 100;
-/// Most alarms of one event that are looked at: some programs add the same again at each save.
+/// The maximum number of alarms that are examined per event. Some clients add the same alarm again
+/// on every save.
 const MAX_ALARMS: usize = 200;
 
-/// The span that an object must overlap to match at all: for stores, which know the [`Facts`](posthouse_mime::Facts) of objects.
+/// Returns the range that an object must overlap in order to match. The store preselects objects by
+/// comparing it with their [`Facts`](posthouse_mime::Facts).
 pub fn widest(filter: &ComponentFilter) -> Span {
     let everything = Span { from: i64::MIN, to: i64::MAX };
-    // an alarm may go off weeks before its event
+    // An alarm can trigger weeks before its event.
     if filter.absent || filter.name.eq_ignore_ascii_case("VALARM") {
         return everything;
     }
-    // all of them have to hold, so each of them would do: the shortest leaves the fewest
+    // All conditions must match, so any one range is a valid bound. The shortest leaves the fewest
+    // candidates.
     let inner = filter.components.iter().map(widest).chain(filter.span);
     inner.min_by_key(|span| span.to.saturating_sub(span.from)).unwrap_or(everything)
 }
 
-/// Whether an object matches a filter, whose name is `VCALENDAR`.
+/// Returns whether an object matches a top-level `VCALENDAR` filter.
 pub fn matches(calendar: &Calendar<'_>, zones: &Zones, filter: &ComponentFilter) -> bool {
     let object = Object {
         calendar,
@@ -47,7 +51,6 @@ pub fn matches(calendar: &Calendar<'_>, zones: &Zones, filter: &ComponentFilter)
     }
 }
 
-/// Whether a card matches a filter.
 pub fn card_matches(card: &Card<'_>, filter: &CardFilter) -> bool {
     let mut each = filter.properties.iter().map(|wanted| has_property(card.whole(), wanted, None));
     match filter.all {
@@ -56,13 +59,13 @@ pub fn card_matches(card: &Card<'_>, filter: &CardFilter) -> bool {
     }
 }
 
-/// An object, and what is found out about it once it is needed.
+/// An object that is being matched, with lazily computed data.
 struct Object<'c> {
     calendar: &'c Calendar<'c>,
     zones: &'c Zones,
     series: OnceCell<Series<'c>>,
     reader: OnceCell<Reader<'c>>,
-    /// Some dates of each item within a span, the last that was asked for.
+    /// The most recently queried range, and a sample of each component's instances within it.
     dates: RefCell<Option<(Span, Vec<Date<'c>>)>>,
 }
 
@@ -75,7 +78,7 @@ impl<'c> Object<'c> {
         self.reader.get_or_init(|| Reader::new(self.calendar, self.zones))
     }
 
-    /// Whether what a filter says of components holds within one.
+    /// Evaluates a component filter against the subcomponents of `parent`.
     fn has_component(&self, parent: Component<'c>, filter: &ComponentFilter) -> bool {
         let most = if filter.name.eq_ignore_ascii_case("VALARM") { MAX_ALARMS } else { usize::MAX };
         let mut named = parent.components().filter(|part| part.is(&filter.name)).take(most);
@@ -85,7 +88,7 @@ impl<'c> Object<'c> {
         }
     }
 
-    /// Whether all conditions of a filter hold for a component.
+    /// Returns whether a component satisfies all conditions of a filter.
     fn holds(
         &self,
         part: Component<'c>,
@@ -100,7 +103,8 @@ impl<'c> Object<'c> {
             && filter.span.is_none_or(|span| self.is_within(part, parent, span))
     }
 
-    /// Whether one of a component's dates lies in a span, by the table of its kind.
+    /// Returns whether an instance of a component overlaps a range, according to the table for its
+    /// type in RFC 4791 §9.9.
     fn is_within(&self, part: Component<'c>, parent: Option<Component<'c>>, span: Span) -> bool {
         let is_there = |holds: fn(&Date<'_>, Span) -> bool| {
             let mut held = self.dates.borrow_mut();
@@ -118,14 +122,15 @@ impl<'c> Object<'c> {
             "VTODO" => is_there(is_task_within),
             "VFREEBUSY" => self.is_answer_within(part, span),
             "VALARM" => parent.is_some_and(|parent| self.rings_within(part, parent, span)),
-            // the calendar itself, and what nobody has put into a table
+            // VCALENDAR and the component types without a table always match.
             _ => true,
         }
     }
 
-    /// All exceptions in a span and the first regular dates: enough to tell for each item whether it has one.
+    /// Returns all overrides in a range and the first regular instances, which is enough to decide
+    /// for each component whether it has an instance there.
     fn some_dates(&self, span: Span) -> Vec<Date<'c>> {
-        // tasks that are due at the very end of a span belong to it
+        // A task that is due exactly at the end of the range matches.
         let wide = Span { from: span.from.saturating_sub(1), to: span.to.saturating_add(1) };
         let series = self.series();
         series.within(wide).take(series.exceptions().count() + 10).collect()
@@ -156,7 +161,7 @@ impl<'c> Object<'c> {
         })
     }
 
-    /// Whether an alarm goes off in a span.
+    /// Returns whether an alarm triggers within a range.
     fn rings_within(&self, alarm: Component<'c>, item: Component<'c>, span: Span) -> bool {
         let Some(trigger) = alarm.first("TRIGGER") else { return false };
         let pause = alarm.first("DURATION").and_then(|line| duration(&line.value()));
@@ -182,7 +187,7 @@ impl<'c> Object<'c> {
     }
 }
 
-/// The rows of the table in RFC 4791 §9.9 for tasks with a date.
+/// Implements the rows of the table in RFC 4791 §9.9 for tasks with DTSTART or DUE.
 fn is_task_within(date: &Date<'_>, span: Span) -> bool {
     let has = |name| date.item.first(name).is_some();
     let (start, end) = (date.start, date.end);
@@ -196,7 +201,7 @@ fn is_task_within(date: &Date<'_>, span: Span) -> bool {
     }
 }
 
-/// Whether what a filter says of properties holds for a component.
+/// Evaluates a property filter against a component.
 fn has_property(part: Component<'_>, filter: &PropertyFilter, reader: Option<&Reader<'_>>) -> bool {
     let mut named = part.properties().filter(|line| line.is(&filter.name));
     if filter.absent {
@@ -207,7 +212,7 @@ fn has_property(part: Component<'_>, filter: &PropertyFilter, reader: Option<&Re
         let has_text = |needle: &Needle<'_>| {
             let whole = line.text();
             let items = line.0.value.decode_list();
-            // a list of categories or nicknames has each of them
+            // Each item of a list, such as categories or nicknames, is also matched separately.
             let items = items.iter().filter(|_| items.len() > 1);
             needle.finds([&*whole].into_iter().chain(items.map(|item| &**item)))
         };
@@ -250,7 +255,7 @@ mod tests {
         Some(Span { from: read(from).unwrap().0, to: read(to).unwrap().0 })
     }
 
-    /// A filter for a component at the end of these names.
+    /// Wraps a filter in component filters with these names, outermost first.
     fn inside(names: &[&str], inner: ComponentFilter) -> ComponentFilter {
         names.iter().rev().fold(inner, |inner, name| ComponentFilter {
             name: (*name).into(),
@@ -328,7 +333,7 @@ mod tests {
 
     #[test]
     fn conditions_hold_for_one_item_at_a_time() {
-        // the text of one date and the time of another do not make a match
+        // The summary of one instance and the time of another must not combine into a match.
         let text = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nUID:1\nSUMMARY:Team\nDTSTART:20260101T120000Z\nRRULE:FREQ=DAILY;COUNT=3\n\
                     ATTENDEE;PARTSTAT=DECLINED:mailto:anna@example.org\nEND:VEVENT\n\
                     BEGIN:VEVENT\nUID:1\nSUMMARY:Party\nRECURRENCE-ID:20260102T120000Z\nDTSTART:20260105T120000Z\nEND:VEVENT\n\

@@ -1,4 +1,4 @@
-//! The mail that carries an invitation or an answer, so that people understand it and programs find it.
+//! Builds the email that carries an iTIP message (iMIP), with a readable text and a calendar part.
 
 use std::fmt::Write;
 
@@ -14,18 +14,21 @@ use crate::{
     zones::Zones,
 };
 
-/// Most people who are named in To and in the text; more are only counted.
+/// The maximum number of people who are listed in the To header and in the text. Further attendees
+/// are only counted.
 const MAX_NAMED: usize = 50;
-/// Most letters of a description that the text repeats: the object has all of it.
+/// The maximum number of characters of the description in the readable text. The calendar part has
+/// the full description.
 const MAX_DESCRIPTION: usize = 20_000;
-/// Boundaries that cannot occur in parts, since these are written in Base64.
+/// The MIME boundaries cannot occur in the parts, which are Base64-encoded.
 const MIXED: &str = "=_posthouse_mixed";
 const ALTERNATIVE: &str = "=_posthouse_alternative";
 
-/// Marks what this server has written for one of its users: such mail is signed, and believed by the calendars of colleagues.
+/// Marks a message that this server generated for one of its users. Such a message is signed, and
+/// the calendars of local users trust it.
 const OURS: &str = "X-Posthouse-Sender: calendar\r\n";
 
-/// The value of a Date field (RFC 5322 §3.3).
+/// Formats the value of a Date header (RFC 5322 §3.3).
 fn dated(now: i64) -> String {
     let text = written(now, false);
     let part = |from: usize, to: usize| text.get(from..to).unwrap_or_default();
@@ -37,7 +40,8 @@ fn dated(now: i64) -> String {
     format!("{day} {month} {year} {}:{}:{} +0000", part(9, 11), part(11, 13), part(13, 15))
 }
 
-/// A whole mail. `now` and `id` are for its Date and Message-ID; whoever has no zone in the object reads the times of `zones`.
+/// Builds the complete email. `now` and `id` become its Date and Message-ID. Times without a known
+/// zone are shown in the default zone of `zones`.
 pub fn mail(outgoing: &Outgoing, zones: &Zones, now: i64, id: &str) -> Vec<u8> {
     let calendar = Calendar::parse(&outgoing.object).ok();
     let item = calendar.as_ref().and_then(|calendar| calendar.items().next());
@@ -69,7 +73,7 @@ pub fn mail(outgoing: &Outgoing, zones: &Zones, now: i64, id: &str) -> Vec<u8> {
     let object = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
     let plain = ("text/plain; charset=UTF-8", told.plain().into_bytes());
     if outgoing.method == Method::Reply {
-        // Outlook does not find an answer within an alternative
+        // Outlook does not find a reply inside `multipart/alternative`.
         part(&mut mail, MIXED, plain.0, "", &plain.1);
         part(&mut mail, MIXED, &object, "", &outgoing.object);
     } else {
@@ -93,14 +97,14 @@ fn part(mail: &mut String, boundary: &str, kind: &str, more: &str, body: &[u8]) 
         mail,
         "--{boundary}\r\nContent-Type: {kind}\r\n{more}Content-Transfer-Encoding: base64\r\n\r\n"
     );
-    // 57 octets are 76 letters
+    // 57 octets encode to 76 characters.
     for line in body.chunks(57) {
         STANDARD.encode_string(line, mail);
         mail.push_str("\r\n");
     }
 }
 
-/// What a person reads.
+/// The subject and body text of the email.
 struct Told {
     subject: String,
     first: String,
@@ -195,13 +199,13 @@ fn html(text: &str) -> String {
     text.replace('"', "&quot;").chars().filter(|letter| !letter.is_control()).collect()
 }
 
-/// A text that cannot begin another line.
+/// Replaces control characters with spaces, so that the text cannot start a new line.
 fn one_line(text: &str) -> String {
     text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
 }
 
-/// A text for a header: in encoded words (RFC 2047) unless it is short and plain. `is_name`: beside an address, where some signs mean
-/// something.
+/// Encodes header text as encoded words (RFC 2047), unless it is short and plain. `is_valid_name`
+/// is set for a display name, in which some characters are special.
 fn encoded(text: &str, is_name: bool) -> String {
     let text: String = one_line(text.trim()).chars().take(200).collect();
     let is_plain = |letter: char| {
@@ -213,7 +217,7 @@ fn encoded(text: &str, is_name: bool) -> String {
     let mut words = vec![String::new()];
     for letter in text.chars() {
         match words.last_mut() {
-            // 45 octets are 60 letters
+            // 45 octets encode to 60 characters.
             Some(word) if word.len() + letter.len_utf8() <= 45 => word.push(letter),
             _ => words.push(letter.into()),
         }
@@ -250,7 +254,7 @@ mod tests {
         text.to_owned()
     }
 
-    /// Parts with their types, decoded.
+    /// Returns the content type and the decoded body of each part.
     fn parts(mail: &str) -> Vec<(String, String)> {
         let part = |part: &str| {
             let (head, body) = part.split_once("\r\n\r\n")?;

@@ -1,12 +1,13 @@
-//! Who organises, and who is invited.
+//! Reads calendar user addresses from ORGANIZER and ATTENDEE properties.
 
 use std::borrow::Cow;
 
 use crate::lines::{Component, Property};
 
-/// The mail address that a line names, in small letters; `None` if there is none in it.
+/// Returns the email address of a property in lower case, or `None` if it has none.
 ///
-/// Programs write `MAILTO:`, escaped characters, angle brackets, or something of their own with the address beside it.
+/// Clients write `MAILTO:`, percent-encoding, angle brackets, or a proprietary URI with the address
+/// in the EMAIL parameter.
 pub fn address(line: Property<'_>) -> Option<String> {
     let value = line.value();
     let beside = || line.parameter("EMAIL").and_then(|text| plain(&text));
@@ -17,7 +18,8 @@ pub fn address(line: Property<'_>) -> Option<String> {
     own.and_then(plain).or_else(beside)
 }
 
-/// An address without what may stand around it; `None` if it is none, or has something in it that would break the header of a mail.
+/// Extracts a bare address. Returns `None` if the text is not an address, or contains a character
+/// that would break an email header.
 fn plain(text: &str) -> Option<String> {
     let text = text.split('?').next().unwrap_or_default();
     let text = decoded(text);
@@ -30,7 +32,6 @@ fn plain(text: &str) -> Option<String> {
     (is_address && text.len() <= 320).then_some(text)
 }
 
-/// A text without `%40` and the like.
 fn decoded(text: &str) -> Cow<'_, str> {
     if !text.contains('%') {
         return Cow::Borrowed(text);
@@ -46,22 +47,22 @@ fn decoded(text: &str) -> Cow<'_, str> {
     Cow::Owned(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Whether a line names one of these addresses, which are written in small letters.
+/// Returns whether a property has one of `addresses`, which must be in lower case.
 pub(crate) fn is_one_of(line: Property<'_>, addresses: &[String]) -> bool {
     address(line).is_some_and(|address| addresses.contains(&address))
 }
 
-/// Who organises an item.
+/// Returns the address of a component's organizer.
 pub(crate) fn organizer(item: Component<'_>) -> Option<String> {
     item.first("ORGANIZER").and_then(address)
 }
 
-/// The line of the guest with one of these addresses.
+/// Returns the ATTENDEE property that has one of `addresses`.
 pub(crate) fn guest<'c>(item: Component<'c>, addresses: &[String]) -> Option<Property<'c>> {
     item.all("ATTENDEE").find(|line| is_one_of(*line, addresses))
 }
 
-/// What somebody is called, or else the address.
+/// Returns the CN parameter, or else the address.
 pub(crate) fn name(line: Property<'_>) -> String {
     let name = line.parameter("CN").map(|name| name.trim().to_owned());
     name.filter(|name| !name.is_empty()).or_else(|| address(line)).unwrap_or_default()

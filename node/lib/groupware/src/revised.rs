@@ -1,23 +1,25 @@
-//! Which of two versions of an object is newer, by what they say themselves.
+//! Orders two versions of an object by their own revision properties.
 
 use crate::{lines::Component, when::read};
 
-/// When an object was changed last, in seconds since the Unix epoch, and how often its organizer changed it. The greater one is newer.
+/// The modification time of an object in seconds since the Unix epoch, and its SEQUENCE. The
+/// greater revision is the newer one.
 pub type Revision = (i64, i64);
 
-/// What a card says of it, or all parts of an event, a task or a note; `None` if they say nothing.
+/// Returns the latest revision of a card or of the components of an event, task or note, or `None`
+/// if they have no timestamp.
 pub fn revised<'c>(parts: impl IntoIterator<Item = Component<'c>>) -> Option<Revision> {
     parts.into_iter().filter_map(of).max()
 }
 
 fn of(part: Component<'_>) -> Option<Revision> {
-    // DTSTAMP is the time of the file in exports of some programs
+    // DTSTAMP comes last because some clients set it to the time of the export.
     let lines = ["REV", "LAST-MODIFIED", "DTSTAMP"];
     let at = lines.iter().find_map(|name| moment(&part.first(name)?.value()))?;
     Some((at, part.number("SEQUENCE")))
 }
 
-/// Cards write times in both forms of ISO 8601.
+/// Parses a timestamp in the basic or the extended ISO 8601 format. Cards use both.
 fn moment(text: &str) -> Option<i64> {
     let text = text.trim();
     let end = text.find('.').unwrap_or(text.len());

@@ -1,4 +1,4 @@
-//! Rules of series, one at a time: the library says which times a clock shows by them.
+//! Evaluates a single recurrence rule. The parser library generates the local times.
 
 use ical::recur::{IcalRecurDateTime, IcalRecurFreq, IcalRecurRule, expand::IcalRecurExpand};
 
@@ -7,10 +7,12 @@ use crate::{
     zones::Zones,
 };
 
-/// Most dates that a rule counts; one that counts more has no end: each day for a century.
+/// The maximum COUNT: enough for a daily event over a century. A rule with a higher COUNT is
+/// treated as unbounded.
 const MAX_COUNT: u32 = 40_000;
 
-/// A rule of a series, with its end told on the clock of the series. `None` if it makes no sense.
+/// Parses a rule and converts its UNTIL to the local time of the recurrence set. Returns `None` if
+/// the rule is invalid or unsatisfiable.
 pub(crate) fn read(text: &str, clock: &Clock, zones: &Zones) -> Option<IcalRecurRule> {
     let mut rule = parsed(text).filter(can_happen)?;
     let parts = text.split(';').filter_map(|part| part.split_once('='));
@@ -23,12 +25,12 @@ pub(crate) fn read(text: &str, clock: &Clock, zones: &Zones) -> Option<IcalRecur
         };
         rule.until = Some(IcalRecurDateTime::from_seconds(until));
     }
-    // whoever counts so far means that it never ends
+    // Such a high COUNT is meant as "forever".
     rule.count = rule.count.filter(|count| *count <= MAX_COUNT);
     Some(rule)
 }
 
-/// A rule, without the parts that make no sense.
+/// Parses a rule, dropping its invalid parts.
 pub(crate) fn parsed(text: &str) -> Option<IcalRecurRule> {
     if let Ok(rule) = IcalRecurRule::parse(text) {
         return Some(rule);
@@ -45,7 +47,8 @@ pub(crate) fn parsed(text: &str) -> Option<IcalRecurRule> {
     IcalRecurRule::parse(&kept).ok()
 }
 
-/// Whether BYSETPOS picks something at all: a second has one second, and looking for its second one takes long.
+/// Returns whether BYSETPOS can select anything. For example, `FREQ=SECONDLY;BYSETPOS=2` never
+/// does, and searching for its instances is slow.
 fn can_happen(rule: &IcalRecurRule) -> bool {
     let most = match rule.freq {
         IcalRecurFreq::Secondly => 1,
@@ -57,14 +60,14 @@ fn can_happen(rule: &IcalRecurRule) -> bool {
     rule.by_set_pos.is_empty() || rule.by_set_pos.iter().any(picked)
 }
 
-/// The dates of one rule in order, on the clock of its series.
+/// A cursor over the instances of one rule, in ascending local time.
 pub(crate) struct Stream<'s> {
     rule: IcalRecurExpand,
     clock: &'s Clock,
-    /// Earlier ones are counted, but passed over.
+    /// Instances before this time count towards COUNT but are skipped.
     from: i64,
     left: u32,
-    /// The date where it stands.
+    /// The current instance.
     pub(crate) head: Option<i64>,
 }
 
@@ -76,12 +79,12 @@ impl<'s> Stream<'s> {
         from: i64,
         to: i64,
     ) -> Self {
-        // the years that a date can have
+        // The time is clamped to the years 0000 to 9999.
         let time = |local: i64| {
             IcalRecurDateTime::from_seconds(local.clamp(-62_167_219_200, 253_402_300_799))
         };
         let mut rule = rule.clone();
-        // counted here, since times that the clock skips do not count
+        // COUNT is applied here, because nonexistent local times must not be counted.
         let counted = rule.count.take();
         rule.until = Some(rule.until.map_or(time(to), |until| until.min(time(to))));
         let mut rule = IcalRecurExpand::new(rule, time(start));
@@ -107,21 +110,21 @@ impl<'s> Stream<'s> {
         }
     }
 
-    /// Goes on if it stands at this date.
+    /// Advances if the current instance is `id`.
     pub(crate) fn pass(&mut self, id: i64) {
         if self.head == Some(id) {
             self.advance();
         }
     }
 
-    /// Goes on until it has reached a date.
+    /// Advances to the first instance at or after `id`.
     pub(crate) fn reach(&mut self, id: i64) {
         while self.head.is_some_and(|head| head < id) {
             self.advance();
         }
     }
 
-    /// Goes to the end, and says which date was the last.
+    /// Consumes all instances and returns the last one.
     pub(crate) fn last(&mut self) -> Option<i64> {
         let mut last = None;
         while let Some(head) = self.head {
@@ -131,7 +134,7 @@ impl<'s> Stream<'s> {
         last
     }
 
-    /// Whether it ended since it had as many dates as it may have.
+    /// Returns whether the rule has produced COUNT instances.
     pub(crate) fn is_counted_out(&self) -> bool {
         self.left == 0
     }

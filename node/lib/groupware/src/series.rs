@@ -1,7 +1,8 @@
-//! All dates of one object: its rules, the dates that it names, and its exceptions.
+//! Computes the recurrence set of an object from its rules, its explicit dates and its overrides.
 //!
-//! The library's rules say which times a clock shows; everything beyond one rule is done here, so that the cost of each object has a bound,
-//! and exceptions are found by the moment that they name, whatever zone and SEQUENCE their program gave them.
+//! The parser library generates the local times of a single rule. Everything else is done here, so
+//! that the cost per object is bounded, and so that overrides are matched by the instant that they
+//! identify, whatever time zone and SEQUENCE the client gave them.
 
 use std::{
     borrow::Cow,
@@ -21,64 +22,69 @@ use crate::{
     zones::Zones,
 };
 
-/// Most different rules of one series; some programs add the same again at each save, which counts once.
+/// The maximum number of distinct rules in a recurrence set. Duplicates, which some clients add on
+/// every save, count once.
 const MAX_RULES: usize = 20;
-/// Most of them that repeat within a day: whether such a rule ever comes true can take a tenth of a second to find out.
+/// The maximum number of hourly or more frequent rules. Finding out whether such a rule has any
+/// instance can take a tenth of a second.
 const MAX_FREQUENT: usize = 2;
-/// Most dates that are looked at for one answer, within its span or just outside.
+/// The maximum number of candidate instances that one query examines, within its range or just
+/// outside it.
 const MAX_STEPS: usize = 200_000;
-/// Most dates by which two versions of a series are compared, besides the last one.
+/// The number of initial instances by which two versions of a recurrence set are compared. The last
+/// instance is compared too.
 const MAX_COMPARED: usize = 200;
-/// Dates after this many years from the beginning of a span, or a series, are not looked for.
+/// The distance from the start of a range or recurrence set, in seconds, beyond which no instances
+/// are generated.
 const FAR: i64 = 400 * 366 * DAY;
 
-/// One date of an object.
+/// One instance of an object.
 #[derive(Clone, Copy, Debug)]
 pub struct Date<'c> {
-    /// Beginning, in seconds since the Unix epoch. That of a whole day is midnight in the zone of the viewer.
+    /// The start, in seconds since the Unix epoch. An all-day instance starts at midnight in the
+    /// viewer's time zone.
     pub start: i64,
-    /// End; the same for what only has a moment.
+    /// The end, which equals the start if the instance has no duration.
     pub end: i64,
-    /// Whole days.
     pub all_day: bool,
-    /// The moment that RECURRENCE-ID names it by: where the rules place it.
+    /// The original start according to the rules, which RECURRENCE-ID refers to, in seconds since
+    /// the Unix epoch.
     pub id: i64,
-    /// What is known of it: the series, or the exception for this date.
+    /// The component that describes the instance: its override, or the master component.
     pub item: Component<'c>,
 }
 
 impl<'c> Date<'c> {
-    /// What it is called.
     pub fn summary(&self) -> Option<Cow<'c, str>> {
         self.item.text("SUMMARY")
     }
 
-    /// `CONFIRMED`, `TENTATIVE`, `CANCELLED` ...
+    /// Returns the STATUS, such as `CONFIRMED`, `TENTATIVE` or `CANCELLED`.
     pub fn status(&self) -> Option<Cow<'c, str>> {
         self.item.text("STATUS")
     }
 
-    /// Whether it does not take place.
     pub fn is_cancelled(&self) -> bool {
         self.item.says("STATUS", "CANCELLED")
     }
 
-    /// Whether whoever has it is free all the same.
+    /// Returns whether the instance leaves its owner free.
     pub fn is_transparent(&self) -> bool {
         self.item.says("TRANSP", "TRANSPARENT")
     }
 }
 
-/// An exception of the series.
+/// A component that overrides one instance.
 struct Exception<'c> {
     date: Date<'c>,
-    /// On the series' clock.
+    /// The recurrence ID, in the local time of the recurrence set.
     id: i64,
-    /// All later dates follow it, so many seconds later, and as long as it.
+    /// For `RANGE=THISANDFUTURE`, the shift in seconds and the duration that apply to all later
+    /// instances.
     future: Option<(i64, Length)>,
 }
 
-/// All dates of one object, ready to be asked for those of a span.
+/// The recurrence set of one object, which can be queried by time range.
 pub(crate) struct Series<'c> {
     zones: &'c Zones,
     item: Option<Component<'c>>,
@@ -88,12 +94,12 @@ pub(crate) struct Series<'c> {
     length: Length,
     rules: Vec<IcalRecurRule>,
     without: Vec<IcalRecurRule>,
-    /// RDATE, with the length of periods.
+    /// The RDATE values, with the duration of those that are periods.
     dates: Vec<(i64, Option<i64>)>,
     excluded: HashSet<i64>,
     excluded_days: HashSet<i64>,
     exceptions: Vec<Exception<'c>>,
-    /// Exceptions by what they replace.
+    /// The recurrence IDs of the overrides.
     replaced: HashSet<i64>,
 }
 
@@ -112,7 +118,8 @@ impl<'c> Series<'c> {
         for other in others {
             let Some(exception) = series.exception(other, &reader) else { continue };
             let rank = sequence(&other);
-            // a former series that was left behind, and not an exception of this one
+            // This is a stale master component that was left behind, not an override of the current
+            // one.
             let is_former = other.first("RRULE").is_some()
                 && item.is_some_and(|item| rank < sequence(&item))
                 && !series.places(exception.id);
@@ -130,7 +137,8 @@ impl<'c> Series<'c> {
         series
     }
 
-    /// Exceptions alone: somebody was invited to single dates of a series.
+    /// Returns a set without a master component, for a user who is invited only to individual
+    /// instances.
     fn empty(zones: &'c Zones) -> Self {
         Self {
             zones,
@@ -167,7 +175,8 @@ impl<'c> Series<'c> {
                 for (when, _) in reader.times(line) {
                     let at = series.told(&when);
                     match when.day && !series.all_day {
-                        // a day of a series with hours: none of that day's dates takes place
+                        // A DATE value in a timed recurrence set excludes every instance on that
+                        // day.
                         true => series.excluded_days.insert(when.local),
                         false => series.excluded.insert(at),
                     };
@@ -179,12 +188,13 @@ impl<'c> Series<'c> {
         series
     }
 
-    /// Whether it has a date at a moment, by which RECURRENCE-ID may name it.
+    /// Returns whether the set generates an instance at a UTC instant, so that a RECURRENCE-ID can
+    /// refer to it.
     pub(crate) fn has(&self, moment: i64) -> bool {
         self.places(self.clock.local(moment, self.zones))
     }
 
-    /// The date that RECURRENCE-ID names by a moment, if it takes place.
+    /// Returns the instance with the given recurrence ID, unless it is excluded.
     pub(crate) fn date(&self, moment: i64) -> Option<Date<'c>> {
         let id = self.clock.local(moment, self.zones);
         match self.exceptions.iter().find(|exception| exception.date.id == moment) {
@@ -194,19 +204,19 @@ impl<'c> Series<'c> {
         }
     }
 
-    /// The moment of the date that a time of EXDATE or RDATE names.
+    /// Converts an EXDATE or RDATE value to the recurrence ID of its instance.
     pub(crate) fn moment_of(&self, when: &When) -> i64 {
         self.clock.moment(self.told(when), self.zones)
     }
 
-    /// Exceptions that all later dates follow.
+    /// Returns the overrides with `RANGE=THISANDFUTURE`.
     fn futures(&self) -> Vec<(i64, (i64, Length), Component<'c>)> {
         (self.exceptions.iter())
             .filter_map(|exception| Some((exception.id, exception.future?, exception.date.item)))
             .collect()
     }
 
-    /// Whether the rules, or a line of its own, place a date at this time of the series' clock.
+    /// Returns whether DTSTART, an RDATE or a rule generates an instance at this local time.
     fn places(&self, id: i64) -> bool {
         let Some(start) = self.start else { return false };
         let by_rule =
@@ -216,7 +226,7 @@ impl<'c> Series<'c> {
             || self.rules.iter().any(by_rule)
     }
 
-    /// When an item takes place, as if there was nothing else.
+    /// Returns the timing of a component on its own, ignoring other components.
     pub(crate) fn timing(item: Component<'c>, reader: &Reader<'c>) -> Timing {
         let mut series = Self::of_item(item, reader);
         let (excluded, days) =
@@ -238,13 +248,14 @@ impl<'c> Series<'c> {
         Timing { start, end, length: series.length, dates, last, excluded }
     }
 
-    /// The last date by the rules; `None` if there is always another.
+    /// Returns the local start of the last instance that the rules generate, or `None` if a rule is
+    /// unbounded.
     fn last(&self) -> Option<i64> {
         let start = self.start?;
         let last = |rule: &IcalRecurRule| {
             let between = |from, to| Stream::new(rule, &self.clock, start, from, to).last();
             match (rule.until.map(|until| until.seconds()), rule.count) {
-                // near the end first: a rule may have a date each second
+                // The search begins near UNTIL, because a rule can have an instance every second.
                 (Some(until), _) => [1, 40, 1_200]
                     .into_iter()
                     .find_map(|days| between(until - days * DAY, until))
@@ -273,11 +284,13 @@ impl<'c> Series<'c> {
         }
     }
 
-    /// A time, told on the clock of the series: so that what names a date of it can be compared.
+    /// Converts a time to the local time of the recurrence set, so that references to an instance
+    /// can be compared.
     fn told(&self, when: &When) -> i64 {
         match (self.all_day, when.day) {
             (true, true) => when.local,
-            // whole days that a program names by a moment: midnight there, here or in Greenwich
+            // Some clients identify an all-day instance by a DATE-TIME: midnight in their own zone,
+            // in the default zone or in UTC.
             (true, false) => {
                 let local = match when.clock {
                     Clock::Utc if when.local.rem_euclid(DAY) != 0 => {
@@ -302,7 +315,7 @@ impl<'c> Series<'c> {
             Some(_) => self.told(&named),
             None => reader.moment(&named),
         };
-        // one that has no time of its own takes place where it was
+        // An override without a start keeps the time of the instance that it replaces.
         let (start, length) = placed(item, reader).unwrap_or((named, self.length));
         let moment = reader.moment(&start);
         let date = Date {
@@ -317,7 +330,8 @@ impl<'c> Series<'c> {
         Some(Exception { date, id, future })
     }
 
-    /// The moment of the date that an item replaces; `None` for the series.
+    /// Returns the recurrence ID of a component as a UTC instant, or `None` for the master
+    /// component.
     pub(crate) fn named(&self, item: Component<'_>, reader: &Reader<'_>) -> Option<i64> {
         let (named, _) = reader.times(item.first("RECURRENCE-ID")?).into_iter().next()?;
         Some(match self.item {
@@ -326,17 +340,18 @@ impl<'c> Series<'c> {
         })
     }
 
-    /// Whether it has more than one date.
+    /// Returns whether the object has a rule, an RDATE or more than one override.
     pub(crate) fn repeats(&self) -> bool {
         !self.rules.is_empty() || !self.dates.is_empty() || self.exceptions.len() > 1
     }
 
-    /// Exceptions, and whether all later dates follow them.
+    /// Returns the overrides, each with whether it also applies to all later instances.
     pub(crate) fn exceptions(&self) -> impl Iterator<Item = (Date<'c>, bool)> {
         self.exceptions.iter().map(|exception| (exception.date, exception.future.is_some()))
     }
 
-    /// Beginning of the first and end of the last date, or what surely lies around them; `None` if it has no date.
+    /// Returns a range that contains all instances and may be wider than they are, or `None` if the
+    /// object has no date.
     pub(crate) fn bounds(&self) -> Option<(i64, i64)> {
         let mut first = i64::MAX;
         let mut last = i64::MIN;
@@ -369,7 +384,7 @@ impl<'c> Series<'c> {
                 add(from, to);
             }
         }
-        // later dates may have been moved as a whole
+        // `RANGE=THISANDFUTURE` can shift all later instances.
         for (by, length) in self.exceptions.iter().filter_map(|exception| exception.future) {
             first = first.saturating_add(by.min(0));
             last = last.saturating_add(by.max(0)).saturating_add(length.most());
@@ -377,7 +392,8 @@ impl<'c> Series<'c> {
         (first <= last).then_some((first, last))
     }
 
-    /// The dates within a span, not in order. Ends early where a series has more than anybody could use.
+    /// Returns the instances within a range, unsorted. The iterator ends early after [`MAX_STEPS`]
+    /// candidates.
     pub(crate) fn within<'s>(&'s self, span: Span) -> impl Iterator<Item = Date<'c>> + use<'s, 'c> {
         let exceptions = self.exceptions.iter().filter(|exception| !self.is_excluded(exception.id));
         let exceptions = exceptions.map(|exception| exception.date);
@@ -390,7 +406,7 @@ impl<'c> Series<'c> {
                 && self.excluded_days.contains(&(id - id.rem_euclid(DAY))))
     }
 
-    /// Dates that no exception replaces, within a span or not far from it.
+    /// Returns the instances without an override that lie within a range or close to it.
     fn regular<'s>(&'s self, span: Span) -> impl Iterator<Item = Date<'c>> + use<'s, 'c> {
         let futures = self.futures();
         let moved = futures.iter().map(|(_, (by, _), _)| *by);
@@ -399,7 +415,7 @@ impl<'c> Series<'c> {
         let periods = self.dates.iter().filter_map(|(_, lasts)| *lasts);
         let reach = lengths.chain(periods).chain([self.length.most()]).fold(0, i64::max);
         let reach = reach.saturating_add(late);
-        // an hour more than any change of the clocks
+        // The slack is an hour more than any change of the UTC offset.
         let slack = if self.all_day { DAY } else { 4 * 3600 };
         let local = |moment: i64| self.clock.local(moment, self.zones);
         let from = local(span.from).saturating_sub(reach).saturating_sub(slack);
@@ -463,7 +479,8 @@ impl<'c> Series<'c> {
         Some(Date { start, end, all_day: self.all_day, id, item })
     }
 
-    /// What programs write when the first date and all later ones were removed.
+    /// Returns whether every rule ends before DTSTART. Clients write this when the first instance
+    /// and all later ones are deleted.
     fn ends_before_it_starts(&self) -> bool {
         let day = self.start.map(|start| start.div_euclid(DAY));
         !self.rules.is_empty()
@@ -473,7 +490,8 @@ impl<'c> Series<'c> {
     }
 }
 
-/// Whether a date lies within a span; what only has a moment has to begin in it.
+/// Returns whether an instance overlaps a range. An instance without duration must start within the
+/// range.
 pub(crate) fn overlaps(date: &Date<'_>, span: Span) -> bool {
     date.start < span.to
         && (date.end > span.from || (date.end == date.start && date.start >= span.from))

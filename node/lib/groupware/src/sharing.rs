@@ -1,4 +1,5 @@
-//! What others see of somebody's calendar, and what stays the owner's own when they change it.
+//! Redacts objects in shared calendars, and preserves the owner's alarms when other users edit
+//! them.
 
 use ical::tree::cst::{IcalCst, IcalItem};
 
@@ -11,7 +12,7 @@ use crate::{
     zones::Zones,
 };
 
-/// Lines that tell when a private event takes place, and nothing else of it.
+/// The properties that reveal when a private event takes place, and nothing else about it.
 const TOLD: [&str; 20] = [
     "VERSION",
     "PRODID",
@@ -35,7 +36,8 @@ const TOLD: [&str; 20] = [
     "X-MICROSOFT-CDO-ALLDAYEVENT",
 ];
 
-/// Whether an object is private. One private date makes all of it so: the others would tell what it is.
+/// Returns whether an object is private. One private instance makes the whole object private,
+/// because the other instances would reveal its content.
 pub fn is_private(calendar: &Calendar<'_>) -> bool {
     let says = |item: Component<'_>| {
         ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| item.says("CLASS", class))
@@ -43,8 +45,9 @@ pub fn is_private(calendar: &Calendar<'_>) -> bool {
     calendar.items().any(says)
 }
 
-/// An object as somebody sees it who may not read private events: when it is, and this word for what it is ("Busy"). The same object
-/// if it is not private.
+/// Returns an object for a user who may not read private events. A private object keeps only its
+/// times and gets `placeholder`, such as "Busy", as its summary. Any other object is returned
+/// unchanged.
 pub fn redacted(calendar: &Calendar<'_>, word: &str) -> Vec<u8> {
     if !is_private(calendar) {
         return calendar.to_bytes();
@@ -52,7 +55,8 @@ pub fn redacted(calendar: &Calendar<'_>, word: &str) -> Vec<u8> {
     times(calendar, word).to_bytes()
 }
 
-/// An object as somebody sees it who may only know when its owner is busy. It has this UID: programs make theirs of names and titles.
+/// Returns an object for a user who has only free/busy access. The UID is replaced with `uid`,
+/// because clients derive UIDs from names and titles.
 pub fn only_times(calendar: &Calendar<'_>, word: &str, uid: &str) -> Vec<u8> {
     let mut tree = times(calendar, word);
     tree.put_whole("PRODID", &[], crate::PRODUCT);
@@ -69,7 +73,7 @@ pub fn only_times(calendar: &Calendar<'_>, word: &str, uid: &str) -> Vec<u8> {
     tree.to_bytes()
 }
 
-/// The same object, in which what somebody with these addresses has declined takes no time.
+/// Marks as transparent the components that the user with `addresses` has declined.
 pub fn free_if_declined<'c>(calendar: &Calendar<'c>, addresses: &[String]) -> Calendar<'c> {
     let mut calendar = calendar.editable();
     for part in parts(&mut calendar.tree) {
@@ -101,14 +105,15 @@ fn tell_only(part: &mut IcalCst<'_>) {
     });
 }
 
-/// An object as everybody but its owner gets it: nobody is woken by the alarms of others.
+/// Removes the alarms, which only the owner should receive.
 pub fn without_alarms(calendar: &Calendar<'_>) -> Vec<u8> {
     let mut calendar = calendar.editable();
     parts(&mut calendar.tree).for_each(drop_alarms);
     calendar.to_bytes()
 }
 
-/// What is stored when somebody else than the owner has changed an object: with the owner's alarms, and none of theirs.
+/// Returns the data to store after a user other than the owner has edited an object: with the
+/// owner's alarms, and without the editor's.
 pub fn with_own_alarms(new: &Calendar<'_>, stored: &Calendar<'_>, zones: &Zones) -> Vec<u8> {
     let (series, reader) = (Series::new(stored, zones), Reader::new(stored, zones));
     let (new_series, new_reader) = (Series::new(new, zones), Reader::new(new, zones));
@@ -121,7 +126,7 @@ pub fn with_own_alarms(new: &Calendar<'_>, stored: &Calendar<'_>, zones: &Zones)
         }
         let id = new_series.named(item, &new_reader);
         let same = known.iter().find(|(known, _)| *known == id);
-        // a new exception rings like its series
+        // A new override inherits the alarms of the master component.
         let same = same.or_else(|| known.iter().find(|(known, _)| known.is_none()));
         let alarms = same.into_iter().flat_map(|(_, item)| item.components());
         for alarm in alarms.filter(|part| part.is("VALARM")) {

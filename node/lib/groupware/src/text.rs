@@ -1,10 +1,10 @@
-//! How texts are compared in searches (RFC 4790, RFC 5051).
+//! Collations for text searches (RFC 4790, RFC 5051).
 
 use unicode_normalization::UnicodeNormalization;
 
 use crate::filter::{MatchType, TextMatch};
 
-/// A text that is looked for, prepared once for many values.
+/// A text match that is prepared once and applied to many values.
 pub(crate) struct Needle<'f> {
     wanted: &'f TextMatch,
     text: String,
@@ -16,7 +16,8 @@ impl<'f> Needle<'f> {
         Self { wanted, text }
     }
 
-    /// Whether one of the values of a property or a parameter is meant.
+    /// Returns whether any value of a property or parameter matches, with `negate` applied to the
+    /// result.
     pub(crate) fn finds<'v>(&self, values: impl IntoIterator<Item = &'v str>) -> bool {
         let found = values.into_iter().any(|value| match self.wanted.exact {
             true => self.matches(value),
@@ -35,12 +36,13 @@ impl<'f> Needle<'f> {
     }
 }
 
-/// A text without the difference between small and capital letters, and between letters with an accent and such that are put together
-/// from two. That of ASCII alone (`i;ascii-casemap`) is contained in it: nobody who looks for "müller" wants to miss "MÜLLER".
+/// Folds case and Unicode normalisation differences. This folding also serves `i;ascii-casemap`,
+/// because a search for "müller" should find "MÜLLER".
 pub(crate) fn folded(text: &str) -> String {
     match text.is_ascii() {
         true => text.to_ascii_lowercase(),
-        // "ß" has no capital of its own, and "İ" would become two letters if it was taken apart later
+        // The text is decomposed first and then lowercased: "ß" has no upper-case form of its own,
+        // and "İ" would become two characters if it were decomposed later.
         false => text.nfkd().flat_map(char::to_lowercase).collect(),
     }
 }

@@ -1,4 +1,4 @@
-//! When one item takes place and how long it lasts, whatever its program wrote.
+//! Determines the start and duration of a component, in whichever form the client wrote them.
 
 use crate::{
     lines::Component,
@@ -6,7 +6,7 @@ use crate::{
     zones::Zones,
 };
 
-/// How long something lasts.
+/// A duration of nominal days and exact seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Length {
     pub(crate) days: i64,
@@ -14,7 +14,8 @@ pub(crate) struct Length {
 }
 
 impl Length {
-    /// The end of what begins at a time of a clock: days follow the clock, hours do not.
+    /// Returns the end of an instance that starts at the local time `local`, which is the UTC
+    /// instant `start`. Days are added in local time, and seconds in UTC.
     pub(crate) fn after(self, local: i64, start: i64, clock: &Clock, zones: &Zones) -> i64 {
         match self.days {
             0 => start.saturating_add(self.seconds),
@@ -22,7 +23,7 @@ impl Length {
         }
     }
 
-    /// More than it ever lasts.
+    /// Returns an upper bound for the exact duration.
     pub(crate) fn most(self) -> i64 {
         match self.days {
             0 => self.seconds,
@@ -31,7 +32,7 @@ impl Length {
     }
 }
 
-/// When an item begins and how long it lasts; `None` if it has no date.
+/// Returns the start and duration of a component, or `None` if it has no date.
 pub(crate) fn placed(item: Component<'_>, reader: &Reader<'_>) -> Option<(When, Length)> {
     let is_task = item.is("VTODO");
     let start = reader.time(item, "DTSTART");
@@ -42,7 +43,7 @@ pub(crate) fn placed(item: Component<'_>, reader: &Reader<'_>) -> Option<(When, 
     let lasts = item.first("DURATION").and_then(|line| duration(&line.value()));
     let whole_days = |days: i64| Length { days: days.max(1), seconds: 0 };
     let exact = |seconds: i64| Length { days: 0, seconds: seconds.max(0) };
-    // Exchange writes whole days as midnights of a zone
+    // Exchange writes an all-day event as midnights in a time zone.
     let midnight = |when: &When| when.local.rem_euclid(DAY) == 0 && when.clock != Clock::Utc;
     if item.says("X-MICROSOFT-CDO-ALLDAYEVENT", "TRUE")
         && midnight(&start)
@@ -62,24 +63,25 @@ pub(crate) fn placed(item: Component<'_>, reader: &Reader<'_>) -> Option<(When, 
     Some((start, length))
 }
 
-/// When an item takes place, in a form that can be compared: by its dates, since programs write the same rule in many ways.
+/// The times of a component in a comparable form. Instances are compared rather than rules, because
+/// clients write the same rule in many ways.
 #[derive(Clone, Debug)]
 pub(crate) struct Timing {
-    /// Beginning, and whether it is a whole day.
+    /// The start, and whether the component is all-day.
     pub(crate) start: Option<(i64, bool)>,
-    /// End of the first date.
+    /// The end of the first instance.
     pub(crate) end: i64,
     pub(crate) length: Length,
-    /// Moments of the first dates, with those that were taken out.
+    /// The start times of the first instances, including excluded ones.
     pub(crate) dates: Vec<i64>,
-    /// The last of all, if there are more; `None`: endless.
+    /// The start of the last instance, or `None` if the recurrence is unbounded.
     pub(crate) last: Option<i64>,
-    /// Moments of dates that were taken out.
+    /// The recurrence IDs of the excluded instances.
     pub(crate) excluded: Vec<i64>,
 }
 
 impl Timing {
-    /// Whether something else than the dates that were taken out is different.
+    /// Returns whether anything other than the excluded instances differs.
     pub(crate) fn is_other(&self, other: &Self) -> bool {
         self.start != other.start
             || !self.lasts_like(other)
@@ -87,7 +89,8 @@ impl Timing {
             || self.last != other.last
     }
 
-    /// Whether an exception takes place elsewhere in time than the date that it replaces.
+    /// Returns whether an override has a different start or duration from the instance that it
+    /// replaces.
     pub(crate) fn is_moved(&self, id: i64, series: &Self) -> bool {
         self.start.map(|(start, _)| start) != Some(id) || !self.lasts_like(series)
     }

@@ -1,7 +1,8 @@
-//! A card in the version that a program understands (RFC 2426, RFC 6350). What is stored stays as it came.
+//! Converts a card to the vCard version that a client requests (RFC 2426, RFC 6350). The stored
+//! card is not changed.
 //!
-//! Lines that the other version does not have get an `X-` before their name, and lose it on the way back: a program that saves
-//! a converted card must not take anything away.
+//! Properties that the target version lacks get an `X-` prefix, which the reverse conversion
+//! removes. A client that saves a converted card therefore loses no data.
 
 use ical::tree::{
     cst::{IcalCst, IcalItem},
@@ -15,35 +16,32 @@ use crate::{
     lines::{Component, Edit, Property, put_parameter},
 };
 
-/// A version of vCard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
-    /// 3.0, which each program understands.
+    /// vCard 3.0, which every client supports.
     Three,
-    /// 4.0
+    /// vCard 4.0.
     Four,
 }
 
-/// Lines that only version 3 has.
 const OF_THREE: [&str; 7] = ["LABEL", "AGENT", "MAILER", "CLASS", "NAME", "PROFILE", "SORT-STRING"];
-/// Lines that only version 4 has.
 const OF_FOUR: [&str; 7] =
     ["GENDER", "LANG", "ANNIVERSARY", "XML", "CLIENTPIDMAP", "RELATED", "KIND"];
-/// Apple's names for groups in version 3, and the names of version 4.
+/// Apple's group properties for vCard 3, with their vCard 4 equivalents.
 const GROUPS: [(&str, &str); 2] =
     [("X-ADDRESSBOOKSERVER-KIND", "KIND"), ("X-ADDRESSBOOKSERVER-MEMBER", "MEMBER")];
-/// Lines with pictures and the like, and what they are if nothing is said.
+/// The properties with binary content, with their default media type and subtype.
 const FILES: [(&str, &str, &str); 4] = [
     ("PHOTO", "image", "jpeg"),
     ("LOGO", "image", "png"),
     ("SOUND", "audio", "basic"),
     ("KEY", "application", "pgp-keys"),
 ];
-/// The year that Apple's programs write for birthdays without one.
+/// The year that Apple clients write for a birthday without a year.
 const NO_YEAR: &str = "1604";
 
 impl Card<'_> {
-    /// Its version; `None`: an older one, as Outlook and old phones write it.
+    /// Returns the card's version, or `None` for vCard 2.1, which Outlook and old phones write.
     pub fn version(&self) -> Option<Version> {
         match self.whole().text("VERSION").as_deref().map(str::trim) {
             Some("4.0") => Some(Version::Four),
@@ -52,7 +50,8 @@ impl Card<'_> {
         }
     }
 
-    /// Its text in a version: the same if it is that already.
+    /// Serialises the card in the `target` version. A card that already has that version is
+    /// unchanged.
     pub fn in_version(&self, wanted: Version) -> Vec<u8> {
         if self.version() == Some(wanted) {
             return self.to_bytes();
@@ -72,7 +71,7 @@ impl Card<'_> {
             line.wire = IcalWire::default();
         }
         if self.whole().first("VERSION").is_none() {
-            // it has to be the first line
+            // VERSION must be the first property.
             tree.items.insert(0, IcalItem::Prop(IcalLine::text("VERSION", "")));
         }
         tree.put("VERSION", if wanted == Version::Four { "4.0" } else { "3.0" });
@@ -81,7 +80,7 @@ impl Card<'_> {
     }
 }
 
-/// Both names have to be there, at least in version 3.
+/// Adds FN and N if they are missing. vCard 3 requires both.
 fn complete(tree: &mut IcalCst<'_>) {
     let card = Component(tree);
     let full = card.first("FN").map(|line| line.value().into_owned());
@@ -108,13 +107,13 @@ fn set(line: &mut IcalLine<'_>, value: String) {
     line.value = IcalLine::text("", value).value;
 }
 
-/// Gives a line another name, behind its group.
+/// Renames a property, keeping its group prefix.
 fn rename(line: &mut IcalLine<'_>, name: &str) {
     let group = line.name.get().rsplit_once('.').map(|(group, _)| format!("{group}."));
     line.name = IcalLeaf(format!("{}{name}", group.unwrap_or_default()).into());
 }
 
-/// TYPE of a line as a list in capitals.
+/// Returns the TYPE values of a property in upper case.
 pub(crate) fn kinds(line: &IcalLine<'_>) -> Vec<String> {
     let kinds = Property(line).parameters("TYPE").unwrap_or_default();
     let kinds = kinds.iter().flat_map(|kind| kind.split(','));
@@ -130,12 +129,12 @@ pub(crate) fn set_kinds(line: &mut IcalLine<'_>, kinds: &[String]) {
     }
 }
 
-/// A line of version 2.1 as version 3 has it.
+/// Converts a vCard 2.1 property to vCard 3.
 fn modernise(line: &mut IcalLine<'_>) {
     let mut kinds = kinds(line);
     let mut encoding =
         Property(line).parameter("ENCODING").unwrap_or_default().to_ascii_uppercase();
-    // a parameter may be its value alone there
+    // In vCard 2.1, a parameter can be a bare value without a name.
     for bare in line.params.iter().filter(|node| node.values.is_empty()) {
         match bare.name.get().to_ascii_uppercase() {
             name if ["QUOTED-PRINTABLE", "BASE64", "8BIT", "7BIT"].contains(&&*name) => {
@@ -162,7 +161,7 @@ fn modernise(line: &mut IcalLine<'_>) {
         Ok(text) if charset.is_none() => text.to_owned(),
         _ => charset.unwrap_or(encoding_rs::WINDOWS_1252).decode(&bytes).0.into_owned(),
     };
-    // commas meant nothing, and lines were really broken
+    // vCard 2.1 has unescaped commas and literal line breaks.
     let text = text.replace("\r\n", "\n").replace(',', "\\,").replace('\n', "\\n");
     set(line, text.chars().filter(|letter| !letter.is_control()).collect());
 }
@@ -235,7 +234,7 @@ pub(crate) fn to_three(line: &mut IcalLine<'_>) {
     put_parameter(line, "PREF", "");
     set_kinds(line, &kinds);
     if let Some((name, _)) = GROUPS.iter().find(|(_, name)| is(line, name)) {
-        // other kinds than groups are nothing to Apple's programs
+        // Apple clients recognise no kind other than `group`.
         let is_known = !is(line, "KIND") || value.eq_ignore_ascii_case("group");
         rename(line, if is_known { name } else { "X-KIND" });
     } else if is(line, "TEL") {

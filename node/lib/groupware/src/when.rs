@@ -1,4 +1,4 @@
-//! Dates, times and durations as objects write them.
+//! Parses and formats iCalendar dates, times and durations.
 
 use std::{cell::RefCell, collections::HashMap, sync::Arc};
 
@@ -10,35 +10,33 @@ use crate::{
     zones::{Zone, Zones},
 };
 
-/// Most definitions of its own that are read for one object: times in further ones count as if they had no zone.
+/// The maximum number of VTIMEZONE definitions that are read from one object. Times in further
+/// custom zones are treated as floating.
 const MAX_ZONES: usize = 100;
-/// Seconds of a day.
+/// The number of seconds in a day.
 pub(crate) const DAY: i64 = 86_400;
 
-/// Whose clock shows a time.
+/// The frame of reference of a local time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Clock {
-    /// Each viewer's own: whole days, and times without a zone.
+    /// The viewer's time zone, which applies to dates and floating times.
     Any,
-    /// UTC.
     Utc,
-    /// That of a zone.
     Zone(Arc<Zone>),
 }
 
-/// A date or a time as it is written.
+/// A DATE or DATE-TIME value as written.
 #[derive(Clone, Debug)]
 pub(crate) struct When {
-    /// What the clock shows, as seconds since 1970 began on it.
+    /// The wall-clock time, in local seconds since 1970.
     pub(crate) local: i64,
-    /// A whole day.
+    /// Whether the value is a DATE.
     pub(crate) day: bool,
-    /// Whose clock.
     pub(crate) clock: Clock,
 }
 
 impl Clock {
-    /// The moment at which this clock shows a time.
+    /// Converts a local time to seconds since the Unix epoch.
     pub(crate) fn moment(&self, local: i64, zones: &Zones) -> i64 {
         match self {
             Self::Any => zones.home().moment(local),
@@ -47,7 +45,7 @@ impl Clock {
         }
     }
 
-    /// What it shows at a moment.
+    /// Converts seconds since the Unix epoch to a local time.
     pub(crate) fn local(&self, moment: i64, zones: &Zones) -> i64 {
         match self {
             Self::Any => zones.home().local(moment),
@@ -57,14 +55,15 @@ impl Clock {
     }
 }
 
-/// The time that a text names, whether it is a day, and whether it is in UTC.
+/// Parses a DATE or DATE-TIME. Returns the local seconds, whether the value is a DATE, and whether
+/// it is in UTC.
 pub(crate) fn read(text: &str) -> Option<(i64, bool, bool)> {
     let text = text.trim();
     let time = IcalRecurDateTime::parse(text).ok()?;
     Some((time.seconds(), text.len() == 8, text.ends_with(['Z', 'z'])))
 }
 
-/// A time as objects write it; a day without the time.
+/// Formats a local time as a DATE or DATE-TIME.
 pub(crate) fn written(local: i64, day: bool) -> String {
     let at = IcalRecurDateTime::from_seconds(local.clamp(-62_167_219_200, 253_402_300_799));
     let date = format!("{:04}{:02}{:02}", at.year, at.month, at.day);
@@ -74,12 +73,12 @@ pub(crate) fn written(local: i64, day: bool) -> String {
     }
 }
 
-/// A moment as objects write it, in UTC.
+/// Formats an instant as a UTC DATE-TIME.
 pub(crate) fn utc(moment: i64) -> String {
     written(moment, false) + "Z"
 }
 
-/// Days and seconds of a duration (RFC 5545 §3.3.6): days follow the clock, hours do not.
+/// Parses a duration into nominal days and exact seconds (RFC 5545 §3.3.6).
 pub(crate) fn duration(text: &str) -> Option<(i64, i64)> {
     let text = text.trim();
     let (sign, text) = match text.strip_prefix('-') {
@@ -93,7 +92,7 @@ pub(crate) fn duration(text: &str) -> Option<(i64, i64)> {
             number = Some(so_far.checked_mul(10)?.checked_add(i64::from(digit))?);
             continue;
         }
-        // a million weeks is more than any calendar has
+        // Amounts are capped at about a million weeks, which no real calendar reaches.
         let amount = number.take().map(|number| number.min(7_000_000 * DAY));
         match (letter.to_ascii_uppercase(), amount) {
             ('T', None) => {}
@@ -108,7 +107,7 @@ pub(crate) fn duration(text: &str) -> Option<(i64, i64)> {
     number.is_none().then_some((sign * days, sign * seconds))
 }
 
-/// The end of a period: a time, or how long it lasts.
+/// Returns the end of a PERIOD value, whose second part is either a time or a duration.
 pub(crate) fn end_of(start: &When, end: Option<&str>, zones: &Zones) -> i64 {
     let from = start.clock.moment(start.local, zones);
     let end = end.map(|end| match read(end) {
@@ -119,9 +118,8 @@ pub(crate) fn end_of(start: &When, end: Option<&str>, zones: &Zones) -> i64 {
     end.unwrap_or(from).max(from)
 }
 
-/// Reads the times of one object, and remembers the zones that it names.
+/// Reads the times of one object, and caches the time zones that they refer to.
 pub(crate) struct Reader<'c> {
-    /// All zones.
     pub(crate) zones: &'c Zones,
     own: HashMap<String, Component<'c>>,
     named: RefCell<HashMap<String, Clock>>,
@@ -134,7 +132,7 @@ impl<'c> Reader<'c> {
         Self { zones, own: own.collect(), named: RefCell::default() }
     }
 
-    /// The clock of a property's times that do not say that they are in UTC.
+    /// Returns the time base for those values of a property that are not in UTC.
     fn clock(&self, property: Property<'_>) -> Clock {
         let Some(name) = property.parameter("TZID") else { return Clock::Any };
         let name = name.trim();
@@ -148,7 +146,7 @@ impl<'c> Reader<'c> {
         clock
     }
 
-    /// Each time of a property, with the text after a slash: the end of a period.
+    /// Returns each time of a property. For a PERIOD, the text after the slash is returned too.
     pub(crate) fn times(&self, property: Property<'_>) -> Vec<(When, Option<String>)> {
         let clock = self.clock(property);
         let time = |item: &str| {
@@ -157,7 +155,7 @@ impl<'c> Reader<'c> {
                 None => (item, None),
             };
             let (local, day, utc) = read(item)?;
-            // some programs call a time a date
+            // Some clients put `VALUE=DATE` on a DATE-TIME.
             let day = day || property.has("VALUE", "DATE");
             let when = match (day, utc) {
                 (true, _) => When { local: local - local.rem_euclid(DAY), day, clock: Clock::Any },
@@ -169,13 +167,13 @@ impl<'c> Reader<'c> {
         property.value().split(',').filter_map(time).collect()
     }
 
-    /// The time of a component's first line of a name.
+    /// Returns the first time of the first property called `name`.
     pub(crate) fn time(&self, component: Component<'_>, name: &str) -> Option<When> {
         let property = component.first(name)?;
         self.times(property).into_iter().next().map(|(when, _)| when)
     }
 
-    /// The moment of a time.
+    /// Converts a value to seconds since the Unix epoch.
     pub(crate) fn moment(&self, when: &When) -> i64 {
         when.clock.moment(when.local, self.zones)
     }

@@ -1,4 +1,4 @@
-//! Dates, times and rules as people say them, in English.
+//! Describes dates, times and recurrence rules in English.
 
 use ical::recur::{
     IcalRecurDateTime, IcalRecurFreq, IcalRecurMonth, IcalRecurRule, IcalRecurWeekday,
@@ -29,7 +29,7 @@ const MONTHS: [&str; 12] = [
 const DAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-/// `Monday, 4 May 2026`, of seconds on a clock.
+/// Formats a local time as a date, such as `Monday, 4 May 2026`.
 pub(crate) fn date(local: i64) -> String {
     let at = IcalRecurDateTime::from_seconds(local);
     let weekday = (local.div_euclid(DAY) + 4).rem_euclid(7);
@@ -38,13 +38,13 @@ pub(crate) fn date(local: i64) -> String {
     format!("{}, {} {month} {}", name(&DAYS, weekday as usize), at.day, at.year)
 }
 
-/// `09:00`
+/// Formats a local time as `09:00`.
 pub(crate) fn time(local: i64) -> String {
     let minutes = local.rem_euclid(DAY) / 60;
     format!("{:02}:{:02}", minutes / 60, minutes % 60)
 }
 
-/// From when to when, on a clock.
+/// Formats a range of local times.
 pub(crate) fn span(from: i64, to: i64, all_day: bool) -> String {
     let last = to - i64::from(all_day && to > from);
     let is_one_day = from.div_euclid(DAY) == last.div_euclid(DAY);
@@ -57,13 +57,15 @@ pub(crate) fn span(from: i64, to: i64, all_day: bool) -> String {
     }
 }
 
-/// When an item takes place, on its own clock, with the rule of a series. Empty if it has no date.
+/// Describes when a component takes place, in its own time zone and with its recurrence rule.
+/// Returns an empty string if the component has no date.
 pub(crate) fn when(item: Component<'_>, reader: &Reader<'_>, zones: &Zones) -> String {
     let timing = Series::timing(item, reader);
     let Some((start, all_day)) = timing.start else { return String::new() };
     let clock = reader.time(item, "DTSTART").map_or(Clock::Utc, |start| start.clock);
     let (clock, place) = match &clock {
-        // names that only their program knows say nothing to people, and nobody lives by UTC
+        // Client-specific zone names and UTC are not useful to readers, so the default zone is
+        // shown instead.
         Clock::Zone(zone) if zones.named(zone.name()).is_some() => (clock.clone(), zone.title()),
         _ => (Clock::Any, zones.home().title()),
     };
@@ -84,7 +86,7 @@ pub(crate) fn when(item: Component<'_>, reader: &Reader<'_>, zones: &Zones) -> S
     text
 }
 
-/// `every 2 weeks on Monday and Friday`
+/// Describes a rule, such as `every 2 weeks on Monday and Friday`.
 fn rule(rule: &IcalRecurRule) -> String {
     let unit = match rule.freq {
         IcalRecurFreq::Secondly => "second",
@@ -104,7 +106,7 @@ fn rule(rule: &IcalRecurRule) -> String {
     let positions: Vec<String> =
         rule.by_set_pos.iter().take(7).map(|position| ordinal(*position)).collect();
     if !days.is_empty() && !positions.is_empty() {
-        // Outlook says "the last working day" like this
+        // Outlook expresses "the last working day" in this way.
         let is_weekend = |day: &String| ["Saturday", "Sunday"].contains(&&**day);
         let which = match days.iter().filter(|day| is_weekend(day)).count() {
             0 if days.len() == 5 => "working day".to_owned(),
@@ -139,7 +141,7 @@ fn weekday(which: Option<i16>, day: IcalRecurWeekday) -> String {
     which.map_or(day.to_owned(), |which| format!("the {} {day}", ordinal(which)))
 }
 
-/// `first`, `last`, `7th`
+/// Formats an ordinal, such as `first`, `last` or `7th`.
 fn ordinal(number: i16) -> String {
     match number {
         1 => "first".into(),
@@ -152,7 +154,7 @@ fn ordinal(number: i16) -> String {
     }
 }
 
-/// `a, b and c`
+/// Joins items as `a, b and c`.
 pub(crate) fn list(items: &[String]) -> String {
     match items {
         [] => String::new(),

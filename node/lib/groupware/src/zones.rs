@@ -1,7 +1,8 @@
-//! What the clocks show where: rules of time zones by the names that programs give them.
+//! Resolves the TZIDs that clients write to time zone rules.
 //!
-//! Names of the IANA database count with our rules, whatever definition came along: some programs send wrong ones under right names.
-//! Only for names that nobody knows, the object's own VTIMEZONE is read.
+//! An IANA name always uses the server's rules, whatever definition accompanies it, because some
+//! clients send incorrect definitions under correct names. An object's own VTIMEZONE is read only
+//! for unknown names.
 
 use std::{
     collections::HashMap,
@@ -19,33 +20,36 @@ use ical::{
 
 use crate::{calendar::Calendar, lines::Component};
 
-/// Zones change their clocks by rules up to this year; later on the last offset holds.
+/// The year up to which transitions are computed. The last offset applies afterwards.
 const LAST_YEAR: i32 = 2200;
-/// Changes of the clocks before this year are of no interest in zones that objects define themselves.
+/// The year before which the transitions of custom zones are ignored.
 const FIRST_YEAR: i32 = 1900;
-/// Most changes of the clocks that are read from one rule of an object's own zone: two a year are usual.
+/// The maximum number of transitions that are read from one observance of a custom zone. Two per
+/// year are typical.
 const MAX_SHIFTS: usize = 1_000;
-/// Most rules that are read from an object's own zone: a whole history has some twenty.
+/// The maximum number of rules that are read from a custom zone. A complete history has about
+/// twenty.
 const MAX_RULES: usize = 60;
-/// Most names that are remembered, and a tenth as many definitions; then it begins anew.
+/// The maximum number of cached names. A tenth as many definitions are cached. A full cache is
+/// cleared.
 const MAX_REMEMBERED: usize = 2_000;
-/// Longest name; the longest of the IANA database has 32 letters.
+/// The maximum length of a TZID. The longest IANA name has 32 characters.
 const MAX_NAME: usize = 200;
-/// Longest definition that is read: a whole history has some 20,000 letters.
+/// The maximum size of a VTIMEZONE, in bytes. A complete history has about 20,000.
 pub(crate) const MAX_DEFINITION: usize = 64 << 10;
 
-/// A change of the clocks.
+/// A change of the UTC offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Shift {
-    /// When, in seconds since the Unix epoch.
+    /// The time of the change, in seconds since the Unix epoch.
     at: i64,
-    /// Seconds east of Greenwich until then.
+    /// The offset before the change, in seconds east of UTC.
     before: i64,
-    /// And from then on.
+    /// The offset after the change.
     after: i64,
 }
 
-/// What the clocks of one place show.
+/// The transitions of one time zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Zone {
     name: String,
@@ -58,7 +62,8 @@ impl Zone {
         let mut rules = 0;
         for observance in &zone.observances {
             let mut onsets = observance.onsets.clone();
-            // others than these only cost time: no clock is changed every second
+            // Rules that are more frequent than monthly only waste time, because no real zone has
+            // them.
             onsets.rules.retain_mut(|rule| {
                 let end = IcalRecurDateTime::date(LAST_YEAR, 1, 1);
                 rule.until = Some(rule.until.map_or(end, |until| until.min(end)));
@@ -81,29 +86,30 @@ impl Zone {
         Self { name: name.to_owned(), shifts }
     }
 
-    /// Its name, as objects have it.
+    /// Returns the TZID as written in objects.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its name as people know it, without the path that some programs put before it.
+    /// Returns the name without the path prefix that some clients add.
     pub(crate) fn title(&self) -> String {
         database_name(&self.name).unwrap_or(&self.name).to_owned()
     }
 
-    /// Whether [`Self::title`] is a name of the IANA database.
+    /// Returns whether [`Self::display_name`] is an IANA name.
     pub(crate) fn is_of_database(&self) -> bool {
         database_name(&self.name).is_some()
     }
 
-    /// Changes before and after a time of its clock.
+    /// Returns the transitions before and after a local time.
     fn around(&self, local: i64) -> (Option<Shift>, Option<Shift>) {
         let next = self.shifts.partition_point(|shift| shift.at + shift.before <= local);
         let previous = next.checked_sub(1).and_then(|index| self.shifts.get(index)).copied();
         (previous, self.shifts.get(next).copied())
     }
 
-    /// The moment at which its clock shows this time. One that is shown twice means the first; one that is skipped counts on from before.
+    /// Converts a local time to UTC. An ambiguous time means its first occurrence, and a
+    /// nonexistent time uses the offset before the gap.
     pub fn moment(&self, local: i64) -> i64 {
         let offset = match self.around(local) {
             (Some(last), _) if local < last.at + last.after => last.before,
@@ -113,12 +119,12 @@ impl Zone {
         local.saturating_sub(offset)
     }
 
-    /// Whether its clock never shows this time.
+    /// Returns whether a local time falls into the gap of a transition.
     pub fn skips(&self, local: i64) -> bool {
         self.around(local).0.is_some_and(|last| local < last.at + last.after)
     }
 
-    /// What its clock shows at a moment.
+    /// Converts a UTC instant to local time.
     pub fn local(&self, moment: i64) -> i64 {
         let next = self.shifts.partition_point(|shift| shift.at <= moment);
         let previous = next.checked_sub(1).and_then(|index| self.shifts.get(index));
@@ -130,14 +136,15 @@ impl Zone {
     }
 }
 
-/// Zones that were needed before, so that a thousand objects cost no more than one.
+/// A cache of resolved zones, so that each zone is computed once for any number of objects.
 #[derive(Debug, Default)]
 struct Remembered {
     names: RwLock<HashMap<String, Option<Arc<Zone>>>>,
     definitions: RwLock<HashMap<Vec<u8>, Arc<Zone>>>,
 }
 
-/// All zones, and the one that counts where an object names none. Clones share what they remember.
+/// The time zone resolver, with a default zone for objects that name none. Clones share their
+/// cache.
 #[derive(Clone, Debug)]
 pub struct Zones {
     remembered: Arc<Remembered>,
@@ -152,8 +159,11 @@ impl Default for Zones {
 }
 
 impl Zones {
-    /// The same, with another zone for times and whole days that name none: that of a calendar or a domain. It is given by
-    /// name or as an object with a VTIMEZONE, as `calendar-timezone` has it. `None` if it is unknown.
+    /// Returns a resolver with another default zone for dates and floating times, such as that of a
+    /// calendar or domain.
+    ///
+    /// The zone is given by name, or as an iCalendar object with a VTIMEZONE as in
+    /// `calendar-timezone`. Returns `None` if the zone is unknown.
     pub fn at(&self, place: &str) -> Option<Self> {
         let home = match place.contains('\n') {
             false => self.named(place.trim())?,
@@ -166,30 +176,29 @@ impl Zones {
         Some(Self { home, ..self.clone() })
     }
 
-    /// The zone that counts where an object names none.
+    /// Returns the zone that applies to dates and floating times.
     pub fn home(&self) -> &Zone {
         &self.home
     }
 
-    /// Its name in the IANA database, if it has one.
+    /// Returns the IANA name of the default zone, if it has one.
     pub fn home_name(&self) -> Option<String> {
         self.home.is_of_database().then(|| self.home.title())
     }
 
-    /// A zone by its name alone.
     pub fn named(&self, name: &str) -> Option<Arc<Zone>> {
         if name.len() > MAX_NAME {
             return None;
         }
         recall(&self.remembered.names, MAX_REMEMBERED, name, || {
             let zone = database_name(name).and_then(|known| tzdb::zone(known, LAST_YEAR));
-            // the second also knows the names of Windows
+            // The second lookup also recognises Windows zone names.
             let zone = zone.or_else(|| tzdb::zone(name, LAST_YEAR));
             zone.map(|zone| Arc::new(Zone::new(name, &zone)))
         })
     }
 
-    /// A zone by its name, or else by the definition that an object brings.
+    /// Resolves a zone by its name, or else from the object's own definition.
     pub(crate) fn find(&self, name: &str, definition: Option<Component<'_>>) -> Option<Arc<Zone>> {
         self.named(name).or_else(|| {
             let definition = definition?;
@@ -217,7 +226,8 @@ impl Zones {
         })
     }
 
-    /// The VTIMEZONE of a name, right for the years around a moment; `None` if only the object can know it.
+    /// Returns a VTIMEZONE for `name` that is valid for the years near `around`, or `None` if the
+    /// name is unknown.
     pub fn definition(&self, name: &str, around: i64) -> Option<String> {
         let named = database_name(name).and_then(|known| tzdb::vtimezone(known, around));
         match named {
@@ -230,7 +240,7 @@ impl Zones {
         }
     }
 
-    /// Adds a VTIMEZONE for each name that is used and not defined (RFC 5545 §3.2.19).
+    /// Adds a VTIMEZONE for each TZID that is used but not defined (RFC 5545 §3.2.19).
     pub(crate) fn complete(&self, tree: &mut IcalCst<'_>, around: i64) {
         let whole = Component(tree);
         let defined: Vec<String> = (whole.components().filter(|part| part.is("VTIMEZONE")))
@@ -258,7 +268,7 @@ impl Zones {
     }
 }
 
-/// What is remembered for a key, or is found out now.
+/// Returns the cached value for a key, computing and caching it if necessary.
 fn recall<K: Hash + Eq + ToOwned + ?Sized, V: Clone>(
     remembered: &RwLock<HashMap<K::Owned, V>>,
     most: usize,
@@ -280,9 +290,10 @@ where
     })
 }
 
-/// The name of the IANA database that a name ends with: Mozilla's and libical's programs put paths before it.
+/// Returns the IANA name with which a TZID ends. Clients based on Mozilla or libical add a path
+/// prefix.
 fn database_name(name: &str) -> Option<&str> {
-    // no name of the database has more parts than three
+    // No IANA name has more than three segments.
     let ends = name.rmatch_indices('/').map(|(at, _)| name.get(at + 1..).unwrap_or_default());
     let mut ends: Vec<&str> = ends.take(3).collect();
     if ends.len() < 3 {
@@ -291,7 +302,8 @@ fn database_name(name: &str) -> Option<&str> {
     ends.into_iter().rev().find(|end| !end.is_empty() && tzdb::is_known(end))
 }
 
-/// A definition that names each change of the clocks within some years: for zones that are known by a Windows name.
+/// Builds a VTIMEZONE that lists each transition in the years near `around`. This form is used for
+/// zones with a Windows name.
 fn dated(zone: &Zone, around: i64) -> String {
     const YEAR: i64 = 366 * 86_400;
     let offset = |seconds: i64| {

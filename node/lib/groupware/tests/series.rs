@@ -1,4 +1,5 @@
-//! Random series, against a reference that steps through the calendar day by day and knows nothing of rules, or of a database of zones.
+//! Compares random recurrence sets with a reference implementation that steps through the calendar
+//! day by day and uses neither a rule engine nor a time zone database.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::LazyLock;
@@ -10,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 const DAY: i64 = 86_400;
 const HOUR: i64 = 3_600;
 
-/// Each day from 1970 to 2039, written down one after another.
+/// Every day from 1970 to 2039, in order.
 static DAYS: LazyLock<Vec<(i64, i64, i64)>> = LazyLock::new(|| {
     let months = (1970..2040).flat_map(|year| (1..=12).map(move |month| (year, month)));
     let days = |(year, month)| (1..=length(year, month)).map(move |day| (year, month, day));
@@ -37,19 +38,20 @@ fn length(year: i64, month: i64) -> i64 {
     }
 }
 
-/// Monday is 0.
+/// Returns the day of the week, with Monday as 0.
 fn weekday(day: i64) -> i64 {
     (day + 3).rem_euclid(7)
 }
 
-/// The nth Sunday of a month; the last one for 0.
+/// Returns the nth Sunday of a month, or the last one if `nth` is 0.
 fn sunday(year: i64, month: i64, nth: i64) -> i64 {
     let first = day_of(year, month, 1);
     let mut sundays = (first..first + length(year, month)).filter(|day| weekday(*day) == 6);
     if nth == 0 { sundays.next_back().unwrap() } else { sundays.nth(nth as usize - 1).unwrap() }
 }
 
-/// Zones with their hours from Greenwich in winter, and when summer begins and ends as moments.
+/// A time zone, with its standard offset in minutes and the UTC instants at which daylight saving
+/// time begins and ends.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     name: &'static str,
@@ -77,7 +79,7 @@ fn america(year: i64, west: i64) -> (i64, i64) {
     (begins, sunday(year, 11, 1) * DAY + (1 + west) * HOUR)
 }
 
-/// Summer goes over New Year: it ends first.
+/// Daylight saving time spans New Year, so within a year it ends before it begins.
 fn australia(year: i64) -> (i64, i64) {
     (sunday(year, 10, 1) * DAY - 8 * HOUR, sunday(year, 4, 1) * DAY - 8 * HOUR)
 }
@@ -92,7 +94,8 @@ impl Place {
         self.minutes * 60 + if is_summer { HOUR } else { 0 }
     }
 
-    /// The first moment at which its clocks show this; `None` if they never do.
+    /// Returns the first UTC instant with this local time, or `None` if the local time does not
+    /// exist.
     fn moment(self, local: i64) -> Option<i64> {
         let offsets = [self.minutes * 60 + HOUR, self.minutes * 60];
         let moments = offsets.into_iter().map(|offset| (local - offset, offset));
@@ -110,7 +113,8 @@ fn text(local: i64, all_day: bool) -> String {
     format!("{date}T{:02}{:02}{:02}", seconds / HOUR, seconds / 60 % 60, seconds % 60)
 }
 
-/// A rule as it is written, and whether a day belongs to it, given the first one.
+/// An RRULE value, and a predicate that takes the first day and another day and returns whether the
+/// rule includes the latter.
 type Rule = (String, Box<dyn Fn(i64, i64) -> bool>);
 
 fn rule(random: &mut ChaCha8Rng) -> Rule {
@@ -170,7 +174,8 @@ fn rule(random: &mut ChaCha8Rng) -> Rule {
     }
 }
 
-/// A series as a program writes it, and the moments of all its dates until the end of 2030.
+/// Returns a random recurring event as a client would write it, its zone, and all of its instances
+/// until the end of 2030.
 fn series(random: &mut ChaCha8Rng) -> (String, Place, Vec<(i64, i64)>) {
     let place = *PLACES.choose(random).unwrap();
     let all_day = random.random_bool(0.2);
@@ -178,11 +183,11 @@ fn series(random: &mut ChaCha8Rng) -> (String, Place, Vec<(i64, i64)>) {
     let earliest = day_of(2023, 1, 1) + random.random_range(0..1_000);
     let time = if all_day { 0 } else { random.random_range(0..96) * 900 };
     let lasts = if all_day { DAY } else { random.random_range(1..12) * 900 };
-    // the first date of a series is one of its rule's
+    // DTSTART must be an instance of the rule.
     let starts = |day: &i64| holds(*day, *day) && place.moment(day * DAY + time).is_some();
     let end = day_of(2031, 1, 1);
     let Some(first) = (earliest..end).find(starts) else {
-        // always at the hour that is skipped in spring
+        // Every instance falls into the spring DST gap, so another event is generated.
         return series(random);
     };
     let there = |day: &i64| all_day || place.moment(day * DAY + time).is_some();
@@ -190,7 +195,7 @@ fn series(random: &mut ChaCha8Rng) -> (String, Place, Vec<(i64, i64)>) {
 
     let moment = |local: i64| match place.moment(local) {
         Some(moment) => moment,
-        // midnight of a whole day that a clock skips: not in these zones
+        // None of these zones has a DST gap at midnight.
         None => panic!("{} never shows {}", place.name, text(local, false)),
     };
     let stamp = |name: &str, local: i64| match all_day {

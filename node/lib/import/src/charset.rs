@@ -1,5 +1,6 @@
-//! How the letters of a file were saved. Unicode and its marks are certain; among code pages the one is taken in which the names look
-//! like names, and where two do, both are told.
+//! Detects the character encoding of a file. UTF-8 and byte order marks are conclusive. Among code
+//! pages, the one in which the text most resembles personal names is chosen, and equally plausible
+//! alternatives are reported.
 
 mod letters;
 
@@ -11,23 +12,24 @@ use encoding_rs::{
 
 use letters::Strangeness;
 
-/// Letters beyond ASCII from which on statistics tell the code pages of Windows apart.
+/// The number of non-ASCII bytes from which the statistical detector can distinguish the Windows
+/// code pages.
 const MANY: usize = 10;
-/// Words shown of a reading.
+/// The number of words in a sample of decoded text.
 const SAMPLES: usize = 5;
 
-/// The upper half of the code page of consoles in Western Europe, which "CSV (MS-DOS)" has; no part of the web, so no library has it.
+/// The upper half of IBM850, the Western European console code page that "CSV (MS-DOS)" uses. It is
+/// not a web encoding, so the encoding libraries lack it.
 const IBM850: &str = "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜø£Ø×ƒáíóúñÑªº¿®¬½¼¡«»░▒▓│┤ÁÂÀ©╣║╗╝¢¥┐└┴┬├─┼ãÃ╚╔╩╦╠═╬¤\
      ðÐÊËÈıÍÎÏ┘┌█▄¦Ì▀ÓßÔÒõÕµþÞÚÛÙýÝ¯´\u{ad}±‗¾¶§÷¸°¨·¹³²■\u{a0}";
 
-/// The text of a file.
+/// The decoded text of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// The text.
     pub text: String,
-    /// Name of the code page.
+    /// The name of the encoding.
     pub charset: String,
-    /// Others that are as likely.
+    /// Other decodings that are equally plausible.
     pub others: Vec<Reading>,
 }
 
@@ -66,8 +68,8 @@ impl Page {
     }
 }
 
-/// Reads a file. `charset` decides if it is there; `tld` is the last label of the domain, a hint at the language. The error is for an
-/// administrator.
+/// Decodes a file. `charset`, if given, overrides detection. `tld` is the top-level domain, which
+/// hints at the language. The error message is intended for an administrator.
 pub fn read(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<Reading, String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
         return Err("this is a workbook, not a table of text: save it as CSV".into());
@@ -82,7 +84,8 @@ pub fn read(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<Reading, S
         return Ok(Page::Of(encoding).read(bytes));
     }
     if bytes.contains(&0) {
-        // UTF-16 without its mark: separators and ends of lines have an empty half
+        // This may be UTF-16 without a BOM, in which separators and line endings have one zero
+        // byte.
         let empty = |half: usize| bytes.iter().skip(half).step_by(2).filter(|b| **b == 0).count();
         let encoding = if empty(1) >= empty(0) { UTF_16LE } else { UTF_16BE };
         let (text, _, broken) = encoding.decode(bytes);
@@ -103,7 +106,7 @@ fn most_likely(bytes: &[u8], tld: &str) -> Reading {
     let plain = !tld.is_empty() && tld.bytes().all(|b| b.is_ascii_lowercase());
     let guess = detector.guess(plain.then_some(tld.as_bytes()), Utf8Detection::Deny);
     let many = bytes.iter().filter(|byte| !byte.is_ascii()).count() >= MANY;
-    // many letters are enough for the statistics of the pages that they know
+    // With enough non-ASCII text, the detector is reliable for the code pages that it supports.
     let known = match many {
         true => vec![guess],
         false => vec![WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, guess],
@@ -120,7 +123,8 @@ fn most_likely(bytes: &[u8], tld: &str) -> Reading {
     let least = readings.iter().map(|(found, ..)| found.strange).min().unwrap_or_default();
     readings.retain(|(found, ..)| found.strange == least);
     let (found, page, best) = readings.remove(0);
-    // letters that are usual in Western Europe, where Windows saves them, are no matter of doubt
+    // A Windows code page that yields only common Western European letters is not considered
+    // ambiguous.
     let is_doubtful = |other: &Strangeness| match page {
         Page::Of(encoding) if encoding != MACINTOSH => {
             !many && found.rare > 0 && other.rare <= found.rare
@@ -132,7 +136,7 @@ fn most_likely(bytes: &[u8], tld: &str) -> Reading {
 }
 
 impl Reading {
-    /// Words in which readings differ.
+    /// Returns some words with non-ASCII characters, which show how decodings differ.
     pub fn sample(&self) -> String {
         let ends = |c: char| c.is_whitespace() || [';', ',', '|', '"'].contains(&c);
         let words = self.text.split(ends).filter(|word| !word.is_ascii());
@@ -200,10 +204,9 @@ mod tests {
     const RUSSIA: &str =
         "Иван Петров|Анна Смирнова|Юлия Ким|Сергей Щукин|Ольга Ли|Эдуард Яшин|Хасан|Наталья Ёлкина";
 
-    /// Saves a text in a page; nothing if that lacks a letter.
+    /// Encodes text in a code page, or returns `None` if the code page lacks a character.
     type Saved<'a> = &'a dyn Fn(&str) -> Option<Vec<u8>>;
 
-    /// In DOS' page.
     fn of_dos(text: &str) -> Option<Vec<u8>> {
         let byte = |c: char| match c.is_ascii() {
             true => u8::try_from(c).ok(),
@@ -220,7 +223,7 @@ mod tests {
                 (!missing).then(|| bytes.into_owned())
             }
         };
-        // the last: how many may be asked about at most
+        // The last column is the maximum number of names that may be ambiguous.
         let pages: [(&str, &str, Saved<'_>, usize); 7] = [
             ("windows-1252", WEST, &page(WINDOWS_1252), 0),
             ("windows-1250", WEST, &page(WINDOWS_1250), 0),

@@ -1,4 +1,5 @@
-//! Calendars and address books on a server of CalDAV (RFC 4791) and CardDAV (RFC 6352), found as RFC 6764 says.
+//! An import source for calendars and address books on a CalDAV (RFC 4791) or CardDAV (RFC 6352)
+//! server, with discovery according to RFC 6764.
 
 pub(crate) mod answer;
 mod server;
@@ -18,9 +19,9 @@ use self::{
 };
 use crate::{Entry, Fetched, Folder, Listing, Problem, Role, Source, Trouble, text::crlf};
 
-/// What an object is taken to have where the server does not say.
+/// The size that is assumed for an object if the server reports none.
 const USUAL_SIZE: u64 = 16 << 10;
-/// Most homes of one principal.
+/// Maximum number of home collections per principal.
 const MAX_HOMES: usize = 16;
 
 const SPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/""#;
@@ -28,26 +29,28 @@ const OF_FOLDERS: &str = "<resourcetype/><displayname/><current-user-principal/>
      <r:addressbook-home-set/><c:supported-calendar-component-set/><a:calendar-color/>";
 const OF_OBJECTS: &str = "<resourcetype/><getetag/><getlastmodified/><getcontentlength/>";
 
-/// Where somebody's calendars and address books are, and who asks for them. Deliberately without Debug.
+/// The location of a user's calendars and address books, with the credentials to read them. It
+/// deliberately does not implement `Debug`.
 #[derive(Clone)]
 pub struct DavAccount {
-    /// The server, a principal, a home or one collection; several where calendars and contacts are apart. `{name}` in a path stands
-    /// for `person`, `{local}` and `{domain}` for what is before and behind its `@`.
+    /// The URL of the server, a principal, a home or a single collection. There are several if
+    /// calendars and contacts are served separately. In a path, `{name}` stands for `owner`, and
+    /// `{local}` and `{domain}` for the parts before and after its `@`.
     pub urls: Vec<String>,
-    /// SHA-256 of a certificate that is trusted.
+    /// The SHA-256 fingerprint of a trusted certificate.
     pub fingerprint: Option<String>,
-    /// Whose they are, as that server calls the person.
+    /// The name of the collections' owner on the source server.
     pub person: String,
-    /// Who signs on.
+    /// The user name for authentication.
     pub user: String,
-    /// With what.
     pub password: Zeroizing<String>,
-    /// Whether that is the person. If not, it is an administrator, and only the URLs can say whose folders are meant.
+    /// Whether `user` is the owner. If not, it is an administrator, and only the URLs identify
+    /// whose collections to read.
     pub is_own: bool,
 }
 
 impl DavAccount {
-    /// What is wrong with these fields of an account, whoever the person is.
+    /// Validates the account settings that do not depend on the owner.
     pub fn check(urls: &[String], fingerprint: Option<&str>, is_own: bool) -> Result<(), String> {
         if !(1..=4).contains(&urls.len()) || urls.iter().any(|url| url.len() > 1000) {
             return Err("calendars and contacts have 1 to 4 URLs, of 1000 bytes at most".into());
@@ -63,7 +66,7 @@ impl DavAccount {
             Trouble::Lasting("The URL of calendars and contacts must begin with https://".into())
         };
         let (origin, path) = answer::split(url.trim()).ok_or_else(bad)?;
-        // or else everybody would get the administrator's own calendars
+        // Without a placeholder, every user would receive the administrator's own calendars.
         if !self.is_own && !path.contains("{name}") && !path.contains("{local}") {
             return Err(Trouble::Lasting(format!(
                 "With an administrator's sign-on the URL must name the person, as {origin}/dav/{{name}}/ does"
@@ -78,10 +81,10 @@ impl DavAccount {
     }
 }
 
-/// The calendars and address books of one person.
+/// The calendars and address books of one user.
 pub struct Dav {
     account: DavAccount,
-    /// One for each URL, with its path; from the first question on.
+    /// The server and path for each URL. This is filled on the first request.
     servers: Vec<(Server, String)>,
 }
 
@@ -89,7 +92,7 @@ fn propfind(properties: &str) -> String {
     format!(r#"<?xml version="1.0"?><propfind {SPACES}><prop>{properties}</prop></propfind>"#)
 }
 
-/// What is at a path; `None` if the server has nothing there that speaks WebDAV.
+/// Returns the resource at a path, or `None` if the server has no WebDAV resource there.
 async fn look(server: &Server, path: &str) -> Result<Option<Resource>, Trouble> {
     match server.ask("PROPFIND", path, "0", propfind(OF_FOLDERS)).await {
         Ok(found) => Ok(found.into_iter().next()),
@@ -98,11 +101,12 @@ async fn look(server: &Server, path: &str) -> Result<Option<Resource>, Trouble> 
     }
 }
 
-/// The paths whose listings have the person's collections.
+/// Returns the paths whose listings contain the owner's collections.
 async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>, Trouble> {
     if !is_own {
         let found = server.ask("PROPFIND", path, "0", propfind(OF_FOLDERS)).await?;
-        // elsewhere, some servers name the homes of who asks
+        // On resources other than a principal, some servers return the homes of the authenticated
+        // user.
         let homes = found.into_iter().next().filter(|one| one.is_principal).map(|one| one.homes);
         return Ok(homes
             .filter(|homes| !homes.is_empty())
@@ -152,7 +156,7 @@ fn folder(server: &Server, found: Resource) -> Option<Result<Folder, Trouble>> {
 }
 
 impl Dav {
-    /// Asks nothing yet.
+    /// Creates the source without sending any request.
     pub fn new(account: DavAccount) -> Self {
         Self { account, servers: Vec::new() }
     }
@@ -165,7 +169,7 @@ impl Dav {
         Ok(())
     }
 
-    /// The server of a folder, and its path there.
+    /// Returns the server of a folder and the folder's path on it.
     fn place(&mut self, folder: &Folder) -> Result<(&Server, String), Trouble> {
         self.prepare()?;
         let mut all = self.servers.iter();
@@ -212,7 +216,7 @@ impl Dav {
         let found = server.ask("PROPFIND", &path, "1", propfind(OF_OBJECTS)).await?;
         let mut entries = Vec::new();
         for one in found.into_iter().filter(|one| !one.is_collection) {
-            // left out, it would be taken for deleted
+            // Skipping the object would make it appear deleted, so the whole folder fails.
             let key =
                 server.path(&path, &one.href).map_err(|why| Trouble::Folder(why.to_string()))?;
             if !key.ends_with('/') {
@@ -238,7 +242,8 @@ impl Dav {
         let body = format!(
             r#"<?xml version="1.0"?><{report} {SPACES}><prop><getetag/><{data}/></prop>{hrefs}</{report}>"#
         );
-        // one broken object fails the whole report on some servers: what does not come is asked for by itself
+        // On some servers, one damaged object fails the whole REPORT. Objects that are not returned
+        // are fetched individually.
         let found = match server.ask("REPORT", &path, "0", body).await {
             Err(Trouble::Folder(_)) => Vec::new(),
             other => other?,

@@ -1,6 +1,8 @@
-//! Mail, calendars and contacts in files: mbox, Maildir, `.eml`, the store of Kerio Connect, Outlook's PST, `.ics` and `.vcf`.
+//! An import source for mail, calendars and contacts in files: mbox, Maildir, `.eml`, the Kerio
+//! Connect store, Outlook PST, `.ics` and `.vcf`.
 //!
-//! [`survey`] says whose files lie at a place, [`Files`] reads those of one person. [`mbox`] and [`maildir`] also write.
+//! [`discover_owners`] lists the users who have files in a storage location, and [`FileSource`]
+//! reads the files of one user. [`mbox`] and [`maildir`] can also write their formats.
 
 mod kerio;
 mod labels;
@@ -29,33 +31,33 @@ pub use self::{
 };
 use crate::{Entry, Fetched, Folder, Listing, Problem, Source, Trouble};
 
-/// Largest message, and largest file of events or contacts, in bytes.
+/// Maximum size of a message, or of a calendar or contacts file, in bytes.
 const MAX_MESSAGE: usize = 256 << 20;
-/// Largest index or list of keywords in bytes.
+/// Maximum size of an index or keyword file, in bytes.
 const MAX_INDEX: u64 = 128 << 20;
-/// Files that are read at a time: on a share most of the time is waiting.
+/// The number of files that are read concurrently. On a network share, most of the time is latency.
 const AT_ONCE: usize = 8;
 
-/// The files of one person.
+/// The files of one user.
 pub struct Files {
     place: Arc<dyn Place>,
     person: String,
-    /// Who else gets files from this place.
+    /// The other users who import from the same location.
     others: Vec<String>,
     scratch: PathBuf,
     readpst: PathBuf,
-    /// By the keys of the folders.
+    /// The layout of each folder, by folder key.
     holds: HashMap<String, Holds>,
-    /// Of the folder that was listed last, by the keys of its entries.
+    /// The items of the most recently listed folder, by item key.
     items: HashMap<String, read::Item>,
     unpacked: Vec<tempfile::TempDir>,
 }
 
-/// What a folder is made of.
+/// The files that make up a folder.
 enum Holds {
     Maildir(String),
     Mbox(String),
-    /// Some messages of a file of Google Takeout.
+    /// The messages with one label in a Google Takeout file.
     Label {
         file: String,
         label: String,
@@ -79,7 +81,8 @@ fn hashed(bytes: &[u8]) -> String {
     blake3::hash(bytes).to_hex()[..32].to_owned()
 }
 
-/// Appends a line of a message as files of Unix have it. A CR that belongs to the line stays.
+/// Appends a line of a message with a Unix line ending. A CR that is part of the line's content is
+/// preserved.
 fn push_line(text: &mut Vec<u8>, line: &[u8]) {
     match line.strip_suffix(b"\r\n").filter(|line| !line.ends_with(b"\r")) {
         Some(line) => {
@@ -90,12 +93,12 @@ fn push_line(text: &mut Vec<u8>, line: &[u8]) {
     }
 }
 
-/// Does what takes a while where it keeps nobody waiting.
+/// Runs slow work on the blocking thread pool.
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Trouble> {
     tokio::task::spawn_blocking(work).await.map_err(|error| Trouble::Folder(error.to_string()))
 }
 
-/// A file beside the messages that one can do without.
+/// Reads an optional metadata file. Returns `None` if it is missing or unreadable.
 async fn side_file(place: &dyn Place, path: &str) -> Result<Option<Bytes>, Trouble> {
     match place.read(path, MAX_INDEX).await.map_err(trouble) {
         Err(Trouble::Folder(_)) => Ok(None),
@@ -103,7 +106,7 @@ async fn side_file(place: &dyn Place, path: &str) -> Result<Option<Bytes>, Troub
     }
 }
 
-/// The messages of an mbox.
+/// Finds the messages in an mbox file.
 async fn scan(place: &dyn Place, file: &str) -> Result<Listing<mbox::Found>, Trouble> {
     let Some(first) = mbox::beginning(&walk::head(place, file).await?) else {
         return Ok(Vec::new().into());
@@ -130,7 +133,8 @@ async fn scan(place: &dyn Place, file: &str) -> Result<Listing<mbox::Found>, Tro
 }
 
 impl Files {
-    /// `person`: a name as [`survey`] gives it. `scratch`: a folder of this program alone, in which Outlook's files are unpacked.
+    /// Creates the source. `user` is a name as [`discover_owners`] returns it. `scratch` is a
+    /// directory for the exclusive use of this server, in which PST files are unpacked.
     pub fn new(place: Arc<dyn Place>, person: &str, scratch: PathBuf) -> Self {
         let (holds, items, unpacked) = Default::default();
         Self {
@@ -145,7 +149,8 @@ impl Files {
         }
     }
 
-    /// With the names of the others who get files from this place, so that nobody gets those of a namesake in another domain.
+    /// Sets the other users who import from the same location, so that no user receives the files
+    /// of a user with the same name in another domain.
     #[must_use]
     pub fn beside(self, others: Vec<String>) -> Self {
         Self { others, ..self }
@@ -180,7 +185,7 @@ impl Source for Files {
             self.items.clear();
             let mut entries = Vec::with_capacity(found.len());
             for (entry, item) in found {
-                // a message that is renamed just now is in `new` and in `cur`
+                // A message that is being renamed can appear in both `new` and `cur`.
                 if self.items.insert(entry.key.clone(), item).is_none() {
                     entries.push(entry);
                 }
@@ -209,7 +214,7 @@ impl Source for Files {
     }
 }
 
-/// Takes any bytes as each kind of file. For fuzzing.
+/// Parses arbitrary bytes as each file format, for fuzzing.
 pub(crate) fn fuzz(bytes: &[u8]) {
     let scanned = |size: usize| {
         let mut scanner = mbox::Scanner::default();

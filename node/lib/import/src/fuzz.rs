@@ -1,6 +1,7 @@
-//! Any bytes as what other servers write. For fuzzing.
+//! Fuzzing entry points for the formats that other servers write.
 
-/// As a file of mail, an index, a name of a file, a list of people, and an answer of a WebDAV server.
+/// Parses arbitrary bytes as a mail file, an index, a file name, an account list and a WebDAV
+/// response.
 pub fn files(bytes: &[u8]) {
     crate::files::fuzz(bytes);
     let _ = crate::people::read(&String::from_utf8_lossy(bytes));

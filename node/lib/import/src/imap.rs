@@ -1,7 +1,8 @@
-//! Mail on an IMAP server. Folders are examined and bodies peeked at, so nothing changes there.
+//! An import source for mail on an IMAP server. It uses only EXAMINE and BODY.PEEK, so nothing
+//! changes on the server.
 //!
-//! `codec` makes answers of bytes; `sign_on`, `folders` and `messages` say what to ask and what answers mean, without IO; `line` has the
-//! socket, and this file the order of things.
+//! `codec` parses responses. `login`, `folders` and `messages` build commands and interpret
+//! responses without I/O. `connection` owns the socket, and this module sequences the commands.
 
 mod codec;
 mod folders;
@@ -26,29 +27,30 @@ use self::{
 use crate::{Entry, Fetched, Folder, Listing, Source, Trouble};
 pub use sign_on::{Account, Proof, Security};
 
-/// Most bytes of messages that are held at a time, whatever sizes the server had told.
+/// Maximum number of message bytes that are buffered at once, whatever sizes the server reported.
 const MAX_HELD: usize = 2 * codec::MAX_LITERAL;
 
-/// One person's mail on a server.
+/// One user's mail on an IMAP server.
 pub struct Imap {
     account: Account,
     tree: Tree,
-    /// Taken while it is used: after trouble, or when a question is dropped, nobody knows what it would say next.
+    /// The session is taken out while it is in use. After an error or a cancelled request its
+    /// protocol state is unknown, so it is not put back.
     session: Option<Session>,
 }
 
 struct Session {
     line: Line,
-    /// The folder that is open, and its UIDVALIDITY.
+    /// The key and UIDVALIDITY of the selected folder.
     open: Option<(String, u32)>,
-    /// Tag and uids of a fetch that was ordered ahead.
+    /// The tag and UIDs of a pipelined FETCH for the next batch.
     ahead: Option<(String, Vec<u32>)>,
-    /// Bodies that came before their turn.
+    /// Message bodies that have been received but not yet returned.
     bodies: HashMap<u32, Option<Bytes>>,
 }
 
 impl Imap {
-    /// Connects when it is first asked.
+    /// Creates the source, which connects on first use.
     pub fn new(account: Account) -> Self {
         Self { account, tree: Tree::default(), session: None }
     }
@@ -70,7 +72,7 @@ impl Imap {
 }
 
 impl Session {
-    /// Waits for what was ordered in vain.
+    /// Waits for an unneeded prefetch to complete, and discards its data.
     async fn settle(&mut self) -> Result<(), Trouble> {
         if let Some((tag, _)) = self.ahead.take() {
             self.line.until(&tag, |_| Ok(())).await?;
@@ -147,7 +149,8 @@ impl Session {
         let mut came: Vec<_> = uids.iter().map(|uid| self.bodies.remove(uid)).collect();
         let mut fetched = Vec::with_capacity(uids.len());
         for (uid, body) in uids.iter().zip(&mut came) {
-            // a server may give up at the first message that it cannot read
+            // A server may abort the FETCH at the first message that it cannot read, so missing
+            // messages are retried individually.
             let alone = match body.is_none() && end.verdict != Verdict::Ok && uids.len() > 1 {
                 true => Some(self.bodies(&[*uid], &[]).await?),
                 false => None,
@@ -159,7 +162,8 @@ impl Session {
         Ok(fetched)
     }
 
-    /// Fetches into `self.bodies`, and orders the next ones before, so that the server never waits.
+    /// Fetches bodies into `self.bodies`. The FETCH for `next` is pipelined, so that the server is
+    /// never idle.
     async fn bodies(&mut self, uids: &[u32], next: &[u32]) -> Result<codec::Status, Trouble> {
         let tag = match self.ahead.take_if(|(_, ordered)| ordered == uids) {
             Some((tag, _)) => tag,
@@ -232,7 +236,7 @@ impl Source for Imap {
     }
 }
 
-/// Reads bytes as answers of a server, in every way in which they are read. For fuzzing.
+/// Passes arbitrary bytes through every response parser, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     let (mut buffer, mut framer) = (bytes::BytesMut::from(bytes), codec::Framer::default());

@@ -1,4 +1,5 @@
-//! Mail, calendars and people as other servers and their files have them. Knows nothing of ours.
+//! Reads mail, calendars, contacts and accounts from other servers and their files. This crate does
+//! not depend on how Posthouse stores them.
 #![forbid(unsafe_code)]
 
 pub mod charset;

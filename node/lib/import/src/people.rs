@@ -1,4 +1,5 @@
-//! Users, groups and aliases as other servers keep or print them, where that is no table.
+//! Parses the users, groups and aliases in the non-tabular files and command output of other
+//! servers.
 
 mod kerio;
 #[cfg(test)]
@@ -6,58 +7,58 @@ mod tests;
 mod unix;
 mod zimbra;
 
-/// What a file says. Names are in small letters, with their domain where the file has one. Deliberately without Debug.
+/// The accounts in a file. Names are in lower case, and include the domain if the file has one.
+/// This type deliberately does not implement `Debug`.
 #[derive(Default)]
 pub struct People {
-    /// Those who have a mailbox.
+    /// The users, each of whom has a mailbox.
     pub users: Vec<User>,
-    /// Groups and aliases.
+    /// The groups and aliases.
     pub lists: Vec<List>,
-    /// What stands out, one sentence each.
+    /// Warnings for the administrator, one sentence each.
     pub notes: Vec<String>,
 }
 
-/// Somebody with a mailbox. Deliberately without Debug.
+/// A user with a mailbox. This type deliberately does not implement `Debug`.
 #[derive(Default)]
 pub struct User {
-    /// To sign on with.
+    /// The login name.
     pub name: String,
-    /// As it is shown.
     pub display_name: String,
-    /// For administrators.
+    /// A description for administrators.
     pub description: String,
-    /// Only where it stands there as it is typed.
+    /// The password, only if the file has it in clear text.
     pub password: Option<String>,
-    /// Further ones.
+    /// Additional addresses.
     pub addresses: Vec<String>,
-    /// `given_name`, `phone` and the like.
+    /// Contact attributes such as `given_name` and `phone`.
     pub person: Vec<(&'static str, String)>,
-    /// Whether signing on was switched off there.
+    /// Whether login was disabled on the source server.
     pub is_disabled: bool,
 }
 
-/// A name that stands for others.
+/// A group or an alias.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct List {
-    /// If not, it is an alias.
+    /// This is false for an alias.
     pub is_group: bool,
-    /// `*@domain` takes what nobody else does.
+    /// The name. `*@domain` is a catch-all.
     pub name: String,
-    /// As it is shown.
     pub display_name: String,
-    /// For administrators.
+    /// A description for administrators.
     pub description: String,
-    /// Of a group.
+    /// The addresses of a group.
     pub addresses: Vec<String>,
-    /// Names or addresses of those whom it stands for.
+    /// The names or addresses of the members or targets.
     pub members: Vec<String>,
 }
 
-/// Most users, groups and aliases of one file.
+/// Maximum number of users, groups and aliases in one file.
 const MAX_ENTRIES: usize = 20_000;
 
-/// Reads Kerio's `users.cfg`, what Zimbra's `zmprov` prints, Dovecot's passwd-file, and `aliases` or `virtual` of Postfix and sendmail.
-/// `None` if it is none of these. The error is for an administrator.
+/// Parses Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a Dovecot passwd-file, or an
+/// `aliases` or `virtual` file of Postfix or sendmail. Returns `None` if the text is none of these.
+/// The error message is intended for an administrator.
 pub fn read(text: &str) -> Option<Result<People, String>> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
     let found = match text.trim_start().starts_with('<') {
@@ -80,7 +81,7 @@ pub fn read(text: &str) -> Option<Result<People, String>> {
     }))
 }
 
-/// One list for each name: many files have a line for each member.
+/// Merges lists with the same name, because many files have one line per member.
 pub fn merged(lists: Vec<List>) -> Vec<List> {
     let (mut all, mut places) = (Vec::<List>::new(), std::collections::HashMap::new());
     for list in lists {
@@ -97,7 +98,8 @@ pub fn merged(lists: Vec<List>) -> Vec<List> {
     all
 }
 
-/// `name@domain` in small letters, unless it has a domain or there is none.
+/// Returns `name@domain` in lower case. The domain is not appended if it is empty or the name
+/// already has one.
 fn within(name: &str, domain: &str) -> String {
     let whole = if name.contains('@') || domain.is_empty() {
         name.to_owned()

@@ -1,16 +1,16 @@
-//! Files of calendars and contacts as they were saved, by whatever program, and as they are stored: in UTF-8, with CR LF.
+//! Normalises calendar and contact files from any application to the stored form, which is UTF-8
+//! with CRLF.
 
 use crate::charset;
 
-/// Bytes of lines with letters beyond ASCII that a code page is told by.
+/// Maximum number of bytes of non-ASCII lines that are used to detect the code page.
 const SAMPLE: usize = 64 << 10;
 
-/// Why a file has no text.
+/// The reason why a file cannot be decoded as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreadable {
-    /// What is wrong.
     pub why: String,
-    /// What to do, if that is known.
+    /// The suggested remedy, if there is one.
     pub remedy: Option<&'static str>,
 }
 
@@ -18,23 +18,23 @@ fn unreadable(why: &str, remedy: Option<&'static str>) -> Unreadable {
     Unreadable { why: why.to_owned(), remedy }
 }
 
-/// The text of a file. `tld`: a hint at its language.
+/// Returns the normalised text of a file. `tld` is a top-level domain that hints at the language.
 pub fn text(file: &[u8], tld: &str) -> Result<String, Unreadable> {
     if file.starts_with(b"PK\x03\x04") {
         let remedy = "Unpack it, and import the files in it one by one.";
         return Err(unreadable("this is a ZIP archive", Some(remedy)));
     }
     let text = letters(file, tld)?;
-    // DOS ends a file with ^Z; and what follows the last card must not become a part of it
+    // DOS ends a file with ^Z, and trailing characters must not become part of the last card.
     let text = text.trim_end_matches(['\u{1a}', '\0', '\r', '\n', ' ', '\t']);
     if text.is_empty() {
         return Err(unreadable("the file is empty", None));
     }
     let mut lines = String::with_capacity(text.len());
-    // old Macs end lines with CR alone; in other files that is a part of a value
+    // Classic Mac OS ends lines with a bare CR. In other files, a bare CR is part of a value.
     let end = if text.contains('\n') { '\n' } else { '\r' };
     for line in text.split(end) {
-        // files that were joined have a mark each
+        // Each part of a concatenated file may have its own BOM.
         let line = line.trim_start_matches('\u{feff}').trim_end_matches('\r');
         match named_charset(line.as_bytes()) {
             Some((from, to)) => {
@@ -77,7 +77,8 @@ fn letters(file: &[u8], tld: &str) -> Result<String, Unreadable> {
     Ok(read(file, Some(&likely.charset)).map_err(no_text)?.text)
 }
 
-/// The text if it is UTF-8. Programs fold lines in the middle of a letter, and cut texts off there: that makes no code page of the rest.
+/// Returns the text if it is essentially UTF-8. Some applications fold lines or truncate values in
+/// the middle of a character, which must not cause the file to be decoded with a code page.
 fn unicode(file: &[u8]) -> Option<String> {
     if let Ok(text) = std::str::from_utf8(file) {
         return Some(text.to_owned());
@@ -104,8 +105,9 @@ fn unicode(file: &[u8]) -> Option<String> {
 
 const CHARSET: &[u8] = b";CHARSET=";
 
-/// Where a line of an old vCard names the code page of its own bytes, which is wrong once the file is decoded. Of a value in
-/// quoted-printable it stays true.
+/// Returns the range of the CHARSET parameter in a line of an old vCard. The parameter is wrong
+/// once the file has been decoded, except for a quoted-printable value, for which this returns
+/// `None`.
 fn named_charset(line: &[u8]) -> Option<(usize, usize)> {
     let head = line.get(..line.iter().position(|byte| *byte == b':')?)?;
     let find =

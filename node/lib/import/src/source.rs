@@ -1,19 +1,23 @@
-//! What one person has elsewhere: on a server, or in files. Reading it changes nothing there.
+//! The interface to one user's data on another server or in files. Reading never modifies the
+//! source.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-/// Folders and what is in them. Made without IO: it connects when it is first asked, and again after a [`Trouble::Passing`].
+/// A source of folders and their items. It is constructed without I/O, connects on first use, and
+/// reconnects after a [`SourceError::Transient`].
 pub trait Source: Send {
-    /// All folders, also empty ones.
+    /// Returns all folders, including empty ones.
     fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>>;
 
-    /// All that a folder has, oldest first where that is known. Cheap: it is asked in every run.
+    /// Returns all items of a folder, oldest first if the order is known. This must be cheap,
+    /// because every run calls it.
     fn list<'a>(&'a mut self, folder: &'a Folder)
     -> BoxFuture<'a, Result<Listing<Entry>, Trouble>>;
 
-    /// One answer for each of `entries`, in their order. They are of the folder that was listed last: some hundred at most, and some
-    /// megabytes by their sizes, or one large one. `next` will probably be asked for then, and may be ordered already.
+    /// Returns one result for each of `entries`, in order. They belong to the most recently listed
+    /// folder, and are either at most a few hundred items that total a few megabytes, or one large
+    /// item. `next` is the likely next batch, which the source may prefetch.
     fn fetch<'a>(
         &'a mut self,
         folder: &'a Folder,
@@ -21,18 +25,18 @@ pub trait Source: Send {
         next: &'a [Entry],
     ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>>;
 
-    /// Nothing more will be asked.
+    /// Releases the source. No further calls follow.
     fn close(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 }
 
-/// What was found, and what could not be read beside it.
+/// The items that were found, and the problems with those that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing<T> {
-    /// What was found.
     pub found: Vec<T>,
-    /// For the report. While there are any, what is missing from `found` is not taken for deleted.
+    /// The problems to report. If there are any, an item that is absent from `items` is not treated
+    /// as deleted.
     pub problems: Vec<Problem>,
 }
 
@@ -42,100 +46,99 @@ impl<T> From<Vec<T>> for Listing<T> {
     }
 }
 
-/// Something that is named in the report and gone on with.
+/// A non-fatal problem that is listed in the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// What people know it by: the name of a file, a subject.
+    /// Identifies the affected item to a reader, for example by file name or subject.
     pub what: String,
-    /// What is wrong with it.
     pub why: String,
 }
 
-/// Why a question has no answer. The texts are for people, say what to do where that is known, and have no secret.
+/// An error from an import source. The messages are intended for administrators, suggest a remedy
+/// where one is known, and contain no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
-    /// A line that dropped, a server that is busy: the same is asked again after a pause.
+    /// A lost connection or a busy server. The request is retried after a delay.
     #[error("{0}")]
     Passing(String),
-    /// This folder cannot be read; others may.
+    /// This folder cannot be read, but others may be readable.
     #[error("{0}")]
     Folder(String),
-    /// Nothing can be read until somebody does something: a wrong password, a certificate, a path that is not there.
+    /// Nothing can be read without intervention, for example because of a wrong password, an
+    /// untrusted certificate or a missing path.
     #[error("{0}")]
     Lasting(String),
 }
 
-/// What a folder is for.
+/// The purpose of a source folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Mail. The usual names of Sent, Trash and so on are recognized by whoever asks: a source says only what it is told.
+    /// An ordinary mail folder. A source reports only explicit roles, and the caller recognises the
+    /// usual names of Sent, Trash and the others.
     #[default]
     Mail,
-    /// Where mail arrives.
     Inbox,
-    /// Mail that was sent.
     Sent,
-    /// Drafts.
     Drafts,
-    /// Mail that was deleted.
     Trash,
-    /// Spam.
     Junk,
-    /// Mail that was put away.
     Archive,
-    /// Events in iCalendar; tasks and notes among them find their own folders.
+    /// Events in iCalendar format. Tasks and notes among them are imported into their own folders.
     Calendar,
-    /// Tasks in iCalendar.
+    /// Tasks in iCalendar format.
     Tasks,
-    /// Notes in iCalendar.
+    /// Notes in iCalendar format.
     Notes,
-    /// Cards in vCard.
+    /// Contacts in vCard format.
     Contacts,
 }
 
 impl Role {
-    /// Whether entries are messages.
+    /// Returns whether the folder's items are messages.
     pub fn is_mail(self) -> bool {
         !matches!(self, Self::Calendar | Self::Tasks | Self::Notes | Self::Contacts)
     }
 }
 
-/// A folder of mail, a calendar or an address book.
+/// A mail folder, calendar or address book in a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Folder {
-    /// What the source finds it by; the same in every run.
+    /// The source's identifier for the folder, which is the same in every run.
     pub key: String,
-    /// Its name for people, level by level, as it is: what we do not allow is changed later.
+    /// The display name, level by level, as in the source. Names that are invalid on this server
+    /// are adjusted later.
     pub path: Vec<String>,
-    /// What it is for.
     pub role: Role,
-    /// Whether mail programs show it; true where that is not known.
+    /// Whether the folder is subscribed. This is true if the source does not say.
     pub subscribed: bool,
-    /// Of a calendar: `#rrggbb`.
+    /// The colour of a calendar, as `#rrggbb`.
     pub colour: Option<String>,
 }
 
-/// A message, or a text in iCalendar or vCard with one object or many.
+/// A message, or an iCalendar or vCard document with one or more objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// Unique in its folder, and the same in every run whatever its flags. One that changes costs a fetch, but doubles nothing.
+    /// An identifier that is unique within the folder, and is the same in every run whatever the
+    /// flags. A changed key costs a fetch but creates no duplicate.
     pub key: String,
-    /// Of objects: differs when the bytes do (an ETag, a hash). Empty for messages.
+    /// For objects, a value that changes with the content, such as an ETag or a hash. It is empty
+    /// for messages.
     pub version: String,
-    /// In bytes; may be a guess.
+    /// The size in bytes, which may be an estimate.
     pub size: u64,
-    /// When a message arrived, in seconds since the Unix epoch. `None`: its `Date` field says.
+    /// The arrival time of a message, in seconds since the Unix epoch. If it is `None`, the `Date`
+    /// field is used.
     pub received: Option<i64>,
-    /// Of a message.
+    /// The flags of a message.
     pub flags: Flags,
 }
 
-/// Flags of a message.
+/// The flags of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flags {
-    /// Sum of the constants.
+    /// A bit set of the associated constants.
     pub system: u8,
-    /// As IMAP has them: `$Forwarded`.
+    /// The IMAP keywords, such as `$Forwarded`.
     pub keywords: Vec<String>,
 }
 
@@ -152,13 +155,13 @@ impl Flags {
     pub const DRAFT: u8 = 16;
 }
 
-/// What came for an entry.
+/// The result of fetching an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fetched {
-    /// Its bytes, as they are to be stored: lines of messages end with CRLF.
+    /// The content in the form in which it is to be stored. The lines of a message end with CRLF.
     Bytes(Bytes),
-    /// It went since it was listed.
+    /// The item has disappeared since it was listed.
     Gone,
-    /// It cannot be read, and why.
+    /// The item cannot be read, for this reason.
     Broken(String),
 }

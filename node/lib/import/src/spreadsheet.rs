@@ -9,7 +9,8 @@ const CELL_BREAKS: [char; 4] = [',', '\t', '\r', '\n'];
 /// A formula starts with one of these characters. East Asian locales also accept the full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
-/// Leading apostrophes are skipped so that text which only looks escaped is escaped again, which makes escaping reversible.
+/// Returns whether the text could start a formula. Leading apostrophes are skipped so that text
+/// which only looks escaped is escaped again, which makes escaping reversible.
 fn needs_escape(text: &str) -> bool {
     text.trim_start_matches(|c: char| c.is_whitespace() || c == '\'' || c == '"')
         .starts_with(FORMULA_STARTS)

@@ -1,8 +1,8 @@
-//! Small things that several formats have in common.
+//! Text helpers that several formats share.
 
 use bytes::Bytes;
 
-/// With CRLF for every LF that stands alone.
+/// Replaces each bare LF with CRLF.
 pub(crate) fn crlf(bytes: Bytes) -> Bytes {
     let is_alone = |at: &usize| *at == 0 || bytes[at - 1] != b'\r';
     let (mut whole, mut from) = (Vec::new(), 0);
@@ -21,7 +21,7 @@ pub(crate) fn crlf(bytes: Bytes) -> Bytes {
     whole.into()
 }
 
-/// Lines with their ends.
+/// Returns the lines, including their line endings.
 pub(crate) fn lines(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1);
@@ -31,7 +31,7 @@ pub(crate) fn lines(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// With the bytes that `%XX` stand for.
+/// Decodes `%XX` escapes.
 pub(crate) fn percent_decoded(text: &str) -> String {
     let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|n| u8::try_from(n).ok());

@@ -1,25 +1,26 @@
-//! XML that other servers write, as a tree. Namespaces do not count: the names that are asked for mean the same in all of them.
+//! Parses XML from other servers into a tree. Namespaces are ignored, because the element names of
+//! interest mean the same in all of them.
 
 use quick_xml::{Reader, XmlVersion, escape::resolve_predefined_entity, events::*};
 
 const MAX_DEPTH: usize = 32;
-/// A calendar of 200,000 events is listed with fewer.
+/// Maximum number of elements. The listing of a calendar with 200,000 events has fewer.
 const MAX_ELEMENTS: usize = 2_000_000;
 
-/// An element and all that is in it.
+/// An XML element with its content.
 #[derive(Debug, Default)]
 pub(crate) struct Element {
-    /// Without its prefix.
+    /// The local name, without a prefix.
     pub(crate) tag: String,
-    /// The attribute `name`; no other is kept.
+    /// The value of the `name` attribute. No other attribute is kept.
     pub(crate) name: String,
-    /// What is directly in it.
+    /// The text directly inside the element.
     pub(crate) text: String,
     children: Vec<Element>,
 }
 
 impl Element {
-    /// The root of a document.
+    /// Parses a document and returns its root element.
     pub(crate) fn read(text: &str) -> Result<Self, String> {
         let mut reader = Reader::from_str(text.trim_start_matches('\u{feff}'));
         let (mut open, mut current, mut count) = (Vec::new(), Self::default(), 0);
@@ -60,12 +61,12 @@ impl Element {
         Self { tag: tag.to_owned(), name: name.unwrap_or_default().into_owned(), ..Self::default() }
     }
 
-    /// The elements with this tag in it.
+    /// Returns the child elements with this tag.
     pub(crate) fn all<'a>(&'a self, tag: &'a str) -> impl Iterator<Item = &'a Self> {
         self.children.iter().filter(move |child| child.tag == tag)
     }
 
-    /// The first of them.
+    /// Returns the first child element with this tag.
     pub(crate) fn child(&self, tag: &str) -> Option<&Self> {
         self.children.iter().find(|child| child.tag == tag)
     }

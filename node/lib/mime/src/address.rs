@@ -1,4 +1,4 @@
-//! Address lists (RFC 5322 §3.4).
+//! Parses address lists (RFC 5322 §3.4).
 
 mod phrase;
 mod strict;
@@ -12,11 +12,14 @@ pub use write::write;
 use crate::MailAddress;
 use token::{Token, Tokens, content};
 
-/// Words without an address before a comma that can belong to the display name behind it: `Berg, Anna <anna@example.net>`.
+/// Maximum number of comma-separated phrases without an address that are joined to the following
+/// display name, as in `Berg, Anna <anna@example.net>`.
 const MAX_LOOSE: usize = 2;
 
-/// The addresses of an unfolded field, at most `limit`; encoded words are left alone, since IMAP's ENVELOPE shows them so. Never
-/// fails: what is no address becomes one without domain. `crate::TAKEN` says what is taken beside the RFC's form.
+/// Parses up to `limit` addresses from an unfolded field value. Encoded words are not decoded,
+/// because IMAP's ENVELOPE returns them unchanged. Parsing never fails: text that is not an address
+/// becomes an address without a domain. `crate::TOLERANCES` lists the accepted deviations from the
+/// RFC.
 pub fn addresses(value: &str, limit: usize) -> Vec<MailAddress> {
     let mut list = List::default();
     let mut tokens = Tokens::of(value);
@@ -46,33 +49,33 @@ pub fn addresses(value: &str, limit: usize) -> Vec<MailAddress> {
 #[derive(Default)]
 struct List {
     found: Vec<MailAddress>,
-    /// Words of the address that is being read, but for comments and what is in angle brackets.
+    /// The words of the current address, excluding comments and text in angle brackets.
     phrase: String,
-    /// Where the last word begins in it.
+    /// The offset of the last word in `phrase`.
     word: usize,
-    /// White space before what comes.
+    /// Whitespace precedes the next token.
     gap: bool,
     comment: String,
     at: Option<At>,
-    /// Display name, local part and domain.
+    /// The display name, local part and domain of an address in angle brackets.
     angle: Option<(String, String, String)>,
-    /// Last entries of `found` that are only words.
+    /// The number of trailing entries of `found` that are phrases without an address.
     loose: usize,
     group: Option<Group>,
 }
 
-/// An `@` outside of angle brackets: offsets in the phrase.
+/// An `@` outside angle brackets. The fields are offsets into the phrase.
 #[derive(Clone, Copy)]
 struct At {
     local: usize,
     at: usize,
-    /// Behind the domain, once there is something behind it.
+    /// The end of the domain, once other text follows it.
     end: Option<usize>,
 }
 
 struct Group {
     start: usize,
-    /// Its first member has angle brackets.
+    /// The group's first member has angle brackets.
     named: bool,
 }
 
@@ -97,12 +100,12 @@ impl List {
 
     fn at(&mut self) {
         if self.angle.is_some() {
-            // `<ann@x> ben@x`
+            // A separator is missing, as in `<ann@x> ben@x`.
             let phrase = std::mem::take(&mut self.phrase);
             self.finish(false);
             self.phrase = phrase;
         } else if let Some(At { end: Some(end), .. }) = self.at {
-            // `ann@x ben@x`
+            // A separator is missing, as in `ann@x ben@x`.
             let next = self.phrase.split_off(end);
             let word = self.word.saturating_sub(end + 1);
             self.finish(false);
@@ -116,10 +119,10 @@ impl List {
         self.phrase.push('@');
     }
 
-    /// What stands between `<` and `>`, without a source route and the like.
+    /// Parses the address between `<` and `>`, dropping any source route or `mailto:` prefix.
     fn angle(&mut self, tokens: &mut Tokens<'_>) {
         if self.angle.is_some() {
-            // `<ann@x> <ben@x>`
+            // A separator is missing, as in `<ann@x> <ben@x>`.
             let phrase = std::mem::take(&mut self.phrase);
             self.finish(false);
             self.phrase = phrase;
@@ -129,7 +132,8 @@ impl List {
             let before = tokens.clone();
             match tokens.next() {
                 None | Some(Token::Mark('>')) => break,
-                // never closed; a source route has commas, too, and begins with an `@`
+                // The bracket was never closed. A source route also contains commas, but begins
+                // with `@`.
                 Some(Token::Mark(',' | ';'))
                     if local.as_ref().is_none_or(|l: &String| !l.is_empty()) =>
                 {
@@ -143,7 +147,7 @@ impl List {
                 }
                 Some(Token::Space) => {}
                 Some(token @ Token::Comment(_)) => self.comment = content(token),
-                // the end of a source route, or of `mailto`
+                // The colon ends a source route or `mailto`.
                 Some(Token::Mark(':')) => (local, text) = (None, String::new()),
                 Some(Token::Mark('@')) if local.is_none() => {
                     local = Some(std::mem::take(&mut text))
@@ -160,7 +164,7 @@ impl List {
         (self.at, self.word, self.gap) = (None, 0, false);
     }
 
-    /// The end of an address, by a comma or otherwise.
+    /// Completes the current address. `comma` is true if a comma ended it.
     fn finish(&mut self, comma: bool) {
         let phrase = std::mem::take(&mut self.phrase);
         let comment = std::mem::take(&mut self.comment);
@@ -181,7 +185,7 @@ impl List {
                 let part = |from: usize, to: usize| phrase.get(from..to).unwrap_or_default().trim();
                 let name = or(part(0, local).to_owned(), part(end, phrase.len()).to_owned());
                 let (local, host) = (part(local, at), part(at + 1, end));
-                // in the quotes of a letter, not of a header
+                // The address may be enclosed in single quotes, which have no meaning in a header.
                 let inner = local.strip_prefix('\'').zip(host.strip_suffix('\''));
                 let (local, host) = inner.unwrap_or((local, host));
                 (or(name, comment), local.to_owned(), host.to_owned())
@@ -202,7 +206,8 @@ impl List {
         self.found.push(MailAddress { name, mailbox: Some(mailbox), host: Some(host) });
     }
 
-    /// The display name with the words before the commas that were part of it.
+    /// Returns the display name, prefixed with the preceding phrases that unquoted commas separated
+    /// from it.
     fn with_loose(&mut self, loose: usize, name: String) -> String {
         if loose == 0 || loose > MAX_LOOSE {
             return name;
@@ -231,8 +236,8 @@ impl List {
         self.found.push(MailAddress { name: None, mailbox: Some(name), host: None });
     }
 
-    /// A group that nothing closes is one (`undisclosed-recipients:`), unless a display name with a colon was meant
-    /// (`Scan: 2nd floor <scan@example.net>`).
+    /// Closes an unterminated group (`undisclosed-recipients:`), unless it is really a display name
+    /// with a colon (`Scan: 2nd floor <scan@example.net>`).
     fn close_at_end(&mut self) {
         let Some(group) = self.group.take() else { return };
         if !group.named {
@@ -247,7 +252,8 @@ impl List {
     }
 }
 
-/// Text without an `@` of its own is a local part; an address may have been put in quotes as a whole.
+/// Splits an address that was quoted as a whole into local part and domain. Any other text is
+/// treated as a local part.
 fn cut(text: String) -> (String, String) {
     let bare = text.trim_matches('\'');
     match bare.split_once('@') {

@@ -1,9 +1,10 @@
-//! The event that an invitation carries.
+//! Finds the calendar data in an invitation.
 
 use mail_parser::{MessageParser, MimeHeaders, PartType};
 use memchr::memmem;
 
-/// Whether there may be one: without taking the message apart.
+/// Returns whether the message may have a calendar part. This is a quick test that does not parse
+/// the message.
 pub fn has_calendar(message: &[u8]) -> bool {
     let has = |word: &str| memmem::find_iter(message, word).next().is_some();
     ["text/calendar", "Text/Calendar", "TEXT/CALENDAR", "text/Calendar", "application/ics"]
@@ -11,12 +12,13 @@ pub fn has_calendar(message: &[u8]) -> bool {
         .any(has)
 }
 
-/// Whether a message may have `winmail.dat`.
+/// Returns whether the message may contain `winmail.dat`.
 pub fn has_winmail(message: &[u8]) -> bool {
     ["/ms-tnef", "/vnd.ms-tnef"].iter().any(|kind| memmem::find(message, kind.as_bytes()).is_some())
 }
 
-/// Whether a message is about a meeting in Outlook's own form, which says what it is near its beginning (MS-OXTNEF, attMessageClass).
+/// Returns whether the message is a meeting message in TNEF, which states its message class near
+/// the beginning (MS-OXTNEF, attMessageClass).
 pub fn is_winmail_meeting(message: &[u8]) -> bool {
     let Some(parsed) = MessageParser::new().parse(message) else { return false };
     let contents = parsed.parts.iter().map(|part| part.contents());
@@ -27,7 +29,8 @@ pub fn is_winmail_meeting(message: &[u8]) -> bool {
     })
 }
 
-/// The first part that is one, whatever its disposition: Outlook sends it as an alternative to the text, others as a file.
+/// Returns the first calendar part, whatever its disposition. Outlook sends it as an alternative to
+/// the text, and other clients as an attachment.
 pub fn calendar(message: &[u8]) -> Option<String> {
     let parsed = MessageParser::new().parse(message)?;
     let is_one = |kind: &str, subtype: &str| {

@@ -1,4 +1,5 @@
-//! Bytes of a header as text. They should be ASCII or UTF-8 (RFC 6532); what was written by old programs is neither.
+//! Decodes raw header bytes. They should be ASCII or UTF-8 (RFC 6532), but old clients use other
+//! charsets.
 
 use std::{borrow::Cow, cell::OnceCell};
 
@@ -6,12 +7,13 @@ use mail_parser::decoders::charsets::{DecoderFnc, map::charset_decoder};
 
 use crate::fields::Fields;
 
-/// Bytes of a header in which a name is looked for: there may be thousands of parts.
+/// Maximum number of header bytes that are searched for a charset name. A message may have
+/// thousands of parts.
 const MAX_HEADER: usize = 16 << 10;
-/// Charsets that are read as Windows-1252.
+/// The charsets that are decoded as Windows-1252.
 const LATIN: [&str; 4] = ["us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"];
 
-/// How the raw bytes of one header are read.
+/// Decodes the raw bytes of one header.
 pub(crate) struct Charset<'a> {
     header: &'a [u8],
     outer: &'a [u8],
@@ -19,17 +21,17 @@ pub(crate) struct Charset<'a> {
 }
 
 impl<'a> Charset<'a> {
-    /// For a header with these bytes.
     pub(crate) fn of(header: &'a [u8]) -> Self {
         Self::within(header, &[])
     }
 
-    /// The same; what it does not name is looked for in another one.
+    /// Creates a decoder that uses the charset of `outer` if `header` declares none.
     pub(crate) fn within(header: &'a [u8], outer: &'a [u8]) -> Self {
         Self { header, outer, named: OnceCell::new() }
     }
 
-    /// UTF-8 as it is; else the charset that the header names, if that fits; else Windows-1252.
+    /// Decodes the bytes as UTF-8 if they are valid, then with the declared charset if that
+    /// succeeds, and otherwise as Windows-1252.
     pub(crate) fn decode<'t>(&self, bytes: &'t [u8]) -> Cow<'t, str> {
         let Cow::Owned(cut) = String::from_utf8_lossy(bytes) else {
             return String::from_utf8_lossy(bytes);
@@ -43,7 +45,8 @@ impl<'a> Charset<'a> {
     }
 }
 
-/// Text that was cut in the middle of a letter has many good letters and one that is not.
+/// Returns whether valid non-ASCII characters outnumber replacement characters, as in text that was
+/// truncated in the middle of a character.
 pub(crate) fn is_mostly_good(text: &str) -> bool {
     let broken = text.chars().filter(|c| *c == char::REPLACEMENT_CHARACTER).count();
     text.chars().filter(|c| !c.is_ascii()).count().saturating_sub(broken) > broken
@@ -54,12 +57,13 @@ fn windows_1252(bytes: &[u8]) -> String {
         .unwrap_or_else(|| bytes.iter().map(|byte| char::from(*byte)).collect())
 }
 
-/// `bytes` in the charset of this name; `None` if there is none.
+/// Decodes `bytes` with the named charset. Returns `None` if the charset is unknown.
 pub(crate) fn decode(name: &[u8], bytes: &[u8]) -> Option<String> {
     charset_decoder(name).map(|decode| decode(bytes))
 }
 
-/// The first charset that Content-Type or an encoded word names, but for those that Windows-1252 has whole.
+/// Returns the decoder for the first charset that Content-Type or an encoded word declares,
+/// ignoring those in [`LATIN`].
 fn named(header: &[u8]) -> Option<DecoderFnc> {
     let header = header.get(..MAX_HEADER).unwrap_or(header);
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte);

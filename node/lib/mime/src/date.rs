@@ -1,12 +1,12 @@
-//! Dates as programs write them (RFC 5322 §3.3 and §4.3, and what else is understood).
+//! Parses dates as specified in RFC 5322 §3.3 and §4.3, and in common non-standard formats.
 
 use time::{OffsetDateTime, format_description::well_known::Rfc2822};
 
 const SECONDS: i64 = 86_400;
-/// Bytes of a field that are looked at: no date is as long.
+/// Maximum number of bytes of a field that are parsed. No real date is this long.
 const MAX_TEXT: usize = 200;
 
-/// Seconds since the Unix epoch as a Date field has them, in UTC.
+/// Formats seconds since the Unix epoch as the value of a Date field, in UTC.
 pub fn date_time(seconds: u64) -> String {
     i64::try_from(seconds)
         .ok()
@@ -15,19 +15,19 @@ pub fn date_time(seconds: u64) -> String {
         .unwrap_or_else(|| "Thu, 01 Jan 1970 00:00:00 +0000".to_owned())
 }
 
-/// A date with its time and zone.
+/// A date with its time and time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Date {
-    /// Days since 1970-01-01, as written: where the sender is.
+    /// Days since 1970-01-01, in the sender's time zone.
     pub day: i64,
-    /// Seconds of that day.
+    /// Seconds since midnight.
     pub time: u32,
-    /// Minutes that the sender's clock is ahead of UTC.
+    /// The sender's offset from UTC, in minutes.
     pub zone: i32,
 }
 
 impl Date {
-    /// Reads the text of a Date field. `None` if there is no day in it that exists.
+    /// Parses the value of a Date field. Returns `None` if it contains no valid day.
     pub fn parse(text: &str) -> Option<Self> {
         let mut found = Found::default();
         let mut depth = 0_usize;
@@ -47,12 +47,13 @@ impl Date {
         found.date()
     }
 
-    /// Seconds since the Unix epoch on the sender's clock, as if that were UTC: for who asks for the date as it is written.
+    /// Returns seconds since the Unix epoch, treating the sender's local time as UTC. This serves
+    /// callers that need the date as written.
     pub fn seconds_there(self) -> i64 {
         self.day * SECONDS + i64::from(self.time)
     }
 
-    /// Seconds since the Unix epoch.
+    /// Returns seconds since the Unix epoch.
     pub fn seconds(self) -> i64 {
         self.day * SECONDS + i64::from(self.time) - i64::from(self.zone) * 60
     }
@@ -78,7 +79,7 @@ impl Found {
         self.part(word);
     }
 
-    /// A date, a time, or a piece of one.
+    /// Parses a date, a time, or a fragment of either.
     fn part(&mut self, word: &str) {
         if word.contains(':') && word.starts_with(|c: char| c.is_ascii_digit()) {
             return self.time(word);
@@ -90,17 +91,17 @@ impl Found {
         let parts: Vec<&str> =
             word.split(['-', '.', '/']).filter(|part| !part.is_empty()).collect();
         match parts[..] {
-            // 2026-11-02
+            // The form is `2026-11-02`.
             [year, month, day] if year.len() == 4 => {
                 (self.year, self.month, self.day) =
                     (year.parse().ok(), month.parse().ok(), day.parse().ok());
             }
-            // 02.11.2026; with slashes nobody knows which comes first
+            // The form is `02.11.2026`. With slashes, the order of day and month is ambiguous.
             [day, month, year] if word.contains('.') && month.parse::<u32>().is_ok() => {
                 (self.day, self.month) = (day.parse().ok(), month.parse().ok());
                 self.year = full_year(year);
             }
-            // 02-Nov-2026
+            // The form is `02-Nov-2026`.
             [_, _, _] if !word.contains('/') => parts.iter().for_each(|part| self.single(part)),
             [one] => self.single(one),
             _ => self.name(word),
@@ -117,7 +118,7 @@ impl Found {
         }
     }
 
-    /// A zone's name, also with an offset as in `GMT+0100`, or the half of the day.
+    /// Parses a zone name, optionally with an offset as in `GMT+0100`, or `AM` or `PM`.
     fn name(&mut self, word: &str) {
         let (name, rest) = word.split_at(word.find(['+', '-']).unwrap_or(word.len()));
         let upper = name.to_ascii_uppercase();
@@ -128,7 +129,7 @@ impl Found {
         }
     }
 
-    /// `10:00`, `10:00:00`, `10:00:00.000Z`, `10:00:00+01:00`.
+    /// Parses a time such as `10:00`, `10:00:00`, `10:00:00.000Z` or `10:00:00+01:00`.
     fn time(&mut self, word: &str) {
         let end = word.find(|c: char| !c.is_ascii_digit() && !matches!(c, ':' | '.'));
         let (time, zone) = word.split_at(end.unwrap_or(word.len()));
@@ -163,14 +164,15 @@ impl Found {
     }
 }
 
-/// Days since 1970-01-01 in the Gregorian calendar: years begin in March, so that a leap day is the last of its year.
+/// Returns days since 1970-01-01 in the Gregorian calendar. The calculation starts each year in
+/// March, so that the leap day is the last day of its year.
 const fn days(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
     365 * year + year / 4 - year / 100 + year / 400 + of_year - 719_468
 }
 
-/// RFC 5322 §4.3.
+/// Parses a year, and expands two-digit and three-digit years (RFC 5322 §4.3).
 fn full_year(text: &str) -> Option<i64> {
     let year: i64 = text.parse().ok()?;
     match text.len() {
@@ -201,7 +203,7 @@ fn month(word: &str) -> Option<u32> {
     found.map(|(_, month)| month)
 }
 
-/// Minutes of `+0100`, `+01:00`, `+1`.
+/// Parses an offset such as `+0100`, `+01:00` or `+1` into minutes.
 fn offset(text: &str) -> Option<i32> {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let digits: String = text.get(1..)?.chars().filter(char::is_ascii_digit).collect();
@@ -211,7 +213,7 @@ fn offset(text: &str) -> Option<i32> {
     (hours <= 14 && minutes < 60).then_some(sign * (hours * 60 + minutes))
 }
 
-/// Zones with a name; those of RFC 5322 §4.3 first.
+/// Returns the offset of a named zone in minutes. The zones of RFC 5322 §4.3 are listed first.
 fn zone(name: &str) -> Option<i32> {
     let hours = match name {
         "GMT" | "UT" | "UTC" | "Z" | "WET" => 0,
@@ -235,7 +237,7 @@ mod tests {
 
     #[test]
     fn dates_as_programs_write_them() {
-        const DAY: i64 = 20_759; // 2026-11-02
+        const DAY: i64 = 20_759; // This is 2026-11-02.
         for (text, day, time, zone) in [
             ("Mon, 2 Nov 2026 10:00:00 +0100", DAY, 36_000, 60),
             ("Mon, 02 Nov 2026 23:30:00 -0800 (PST)", DAY, 84_600, -480),

@@ -1,8 +1,8 @@
-//! Encoded words (RFC 2047) as text, as they are really written: with white space in them, and cut between or within letters.
+//! Decodes encoded words (RFC 2047) leniently. They may contain whitespace, and may be split in the
+//! middle of a character.
 
 use mail_parser::decoders::{base64::base64_decode, charsets::map::charset_decoder};
 
-/// An encoded word.
 #[derive(Clone, Copy)]
 struct Word<'a> {
     charset: &'a str,
@@ -10,20 +10,21 @@ struct Word<'a> {
     data: &'a str,
 }
 
-/// What was decoded of words that belong together, and what still has to be.
+/// Adjacent encoded words with the same charset, which are decoded together.
 struct Run<'a> {
     charset: &'a str,
     bytes: Vec<u8>,
-    /// Base64 whose end may be in the next word.
+    /// Base64 data that may continue in the next word.
     open: String,
 }
 
-/// A field's value on one line without encoded words. What is none, or has a charset that nobody knows, stays as it is.
+/// Decodes the encoded words in an unfolded field value. Malformed words and words with an unknown
+/// charset are left unchanged.
 pub fn decode_words(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
     let mut run: Option<Run<'_>> = None;
     let mut rest = value;
-    // behind the last end of a word there is none
+    // No encoded word can begin after the last `?=`.
     let last = value.rfind("?=").unwrap_or(0);
     while let Some(at) = rest.find("=?").filter(|at| value.len() - rest.len() + at < last) {
         let (before, from) = rest.split_at(at);
@@ -34,7 +35,7 @@ pub fn decode_words(value: &str) -> String {
             rest = from.get(2..).unwrap_or_default();
             continue;
         };
-        // white space between words is there only to part them (RFC 2047 §6.2)
+        // Whitespace between encoded words only separates them, and is dropped (RFC 2047 §6.2).
         if run.is_none() || !before.trim().is_empty() {
             finish(&mut run, &mut text);
             text.push_str(before);
@@ -55,7 +56,7 @@ pub fn decode_words(value: &str) -> String {
     text
 }
 
-/// The encoded word at the beginning, and what is behind it.
+/// Parses the encoded word at the start of `text`, and returns it with the remaining text.
 fn word(text: &str) -> Option<(Word<'_>, &str)> {
     let (charset, rest) = text.strip_prefix("=?")?.split_once('?')?;
     let (encoding, rest) = rest.split_once('?')?;
@@ -64,10 +65,10 @@ fn word(text: &str) -> Option<(Word<'_>, &str)> {
         "q" | "Q" => false,
         _ => return None,
     };
-    // with a language (RFC 2231 §5)
+    // The charset may have a language suffix (RFC 2231 §5).
     let charset = charset.split('*').next()?;
     is_utf8(charset).then_some(()).or(charset_decoder(charset.as_bytes()).map(drop))?;
-    // last, since it may be far away
+    // The terminator is searched for last, because it may be far away.
     let (data, behind) = rest.split_once("?=")?;
     Some((Word { charset, base64, data }, behind))
 }
@@ -104,7 +105,7 @@ fn is_utf8(charset: &str) -> bool {
     ["utf-8", "utf8"].iter().any(|name| charset.eq_ignore_ascii_case(name))
 }
 
-/// Decodes quoted-printable (RFC 2045 §6.7). An equals sign that encodes nothing is one.
+/// Decodes quoted-printable (RFC 2045 §6.7). An equals sign that starts no valid escape is kept.
 pub fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
     let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
     let mut decoded = Vec::with_capacity(encoded.len());
@@ -138,16 +139,16 @@ mod tests {
             ("=?utf-8?q?Gr=C3=BC=C3=9Fe?= aus =?ISO-8859-1?Q?K=F6ln?=", "Grüße aus Köln"),
             ("=?utf-8?Q?a?= =?utf-8?Q?b?=\t=?UTF-8?B?Yw==?= d", "abc d"),
             ("a =?utf-8*de?Q?b_c_?= =?utf-8?Q?d?=", "a b c d"),
-            // a letter in two words, and a group of Base64 in two
+            // A character, or a base64 group, is split across two words.
             ("=?utf-8?Q?Gr=C3?= =?utf-8?Q?=BC=C3=9Fe?=", "Grüße"),
             ("=?utf-8?B?R3LD?= =?utf-8?B?vMOfZQ==?=", "Grüße"),
             ("=?utf-8?B?R3LDv?= =?utf-8?B?MOfZQ==?=", "Grüße"),
             ("=?utf-8?B?R3LDvA==?= =?utf-8?B?w59l?=", "Grüße"),
-            // not as it should be
+            // These words are malformed but decodable.
             ("=?utf-8?Q?two words?=", "two words"),
             ("x=?utf-8?Q?y?=z", "xyz"),
             ("=?koi8-r?B?8NLJ18XU?=", "Привет"),
-            // no encoded words
+            // These are not encoded words.
             ("=?nonsense?Q?a?=", "=?nonsense?Q?a?="),
             ("=?utf-8?X?a?= =?", "=?utf-8?X?a?= =?"),
             ("why=?", "why=?"),

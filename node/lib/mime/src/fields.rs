@@ -1,22 +1,22 @@
-//! Header fields of a message or part (RFC 5322 §2.2), and where the text begins.
+//! Parses the header fields of a message or part (RFC 5322 §2.2), and finds the start of the body.
 
 use std::borrow::Cow;
 
 use crate::{MailAddress, addresses, charset::Charset};
 
-/// One field with its folded lines.
+/// A header field, including its continuation lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Field<'a> {
-    /// As written.
+    /// The field name as written.
     pub name: &'a str,
-    /// Behind the colon, still folded.
+    /// The bytes after the colon, still folded.
     pub value: &'a [u8],
-    /// All its bytes, the last line end included.
+    /// The whole field, including its final line ending.
     pub raw: &'a [u8],
 }
 
 impl Field<'_> {
-    /// Whether it has this name, without case.
+    /// Returns whether the field has this name, ignoring case.
     pub fn is(&self, name: &str) -> bool {
         self.name.eq_ignore_ascii_case(name)
     }
@@ -30,8 +30,9 @@ pub struct Header<'a> {
 }
 
 impl<'a> Header<'a> {
-    /// Never fails: a message without a header has an empty one. What ends it is the blank line. Where that is missing, the first
-    /// line that is no field begins the text, and what stands behind the last field that mail is known to have.
+    /// Finds the header of a message. This never fails: a message without a header has an empty
+    /// one. The header normally ends at the blank line. If that is missing, the body begins at the
+    /// first line that is not a field, or after the last well-known field.
     pub fn of(message: &'a [u8]) -> Self {
         let mut lines = HeaderLines::default();
         let mut at = 0;
@@ -49,64 +50,65 @@ impl<'a> Header<'a> {
         Self { bytes, has_end, charset: Charset::of(bytes) }
     }
 
-    /// With these very bytes, as a part's offsets name them.
+    /// Treats exactly these bytes as the header, for example the range that a part's offsets give.
     pub fn whole(bytes: &'a [u8]) -> Self {
         Self { bytes, has_end: true, charset: Charset::of(bytes) }
     }
 
-    /// Its bytes, the blank line included. Behind them the text begins.
+    /// Returns the header's bytes, including the blank line. The body follows them.
     pub fn bytes(&self) -> &'a [u8] {
         self.bytes
     }
 
-    /// Whether the blank line is there that ends it.
+    /// Returns whether a blank line ends the header.
     pub fn has_end(&self) -> bool {
         self.has_end
     }
 
-    /// In order.
+    /// Returns the fields in order.
     pub fn fields(&self) -> Fields<'a> {
         Fields { rest: self.bytes }
     }
 
-    /// The fields in order, and as errors the lines among them that are none.
+    /// Returns the fields in order, with each line that is not a field as an `Err`.
     pub fn lines(&self) -> impl Iterator<Item = Result<Field<'a>, &'a [u8]>> + use<'a> {
         self.fields().lines()
     }
 
-    /// Number of Received fields: hops so far (RFC 5321 §6.3).
+    /// Returns the number of Received fields, which is the hop count (RFC 5321 §6.3).
     pub fn hops(&self) -> usize {
         self.all("Received").count()
     }
 
-    /// Fields of this name.
+    /// Returns all fields with this name.
     pub fn all<'n>(&self, name: &'n str) -> impl Iterator<Item = Field<'a>> + use<'a, 'n> {
         self.fields().filter(move |field| field.is(name))
     }
 
-    /// The addresses in all fields of this name, in order.
+    /// Returns the addresses in all fields with this name, in order.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = MailAddress> {
         self.all(name).flat_map(|field| addresses(&self.text(&field), usize::MAX))
     }
 
-    /// A value on one line, with raw bytes of old charsets as text. Encoded words are left as they are.
+    /// Returns the unfolded value of a field, with raw bytes in legacy charsets decoded. Encoded
+    /// words are left unchanged.
     pub fn text(&self, field: &Field<'_>) -> String {
         self.charset.decode(&unfold(field.value)).into_owned()
     }
 }
 
-/// Goes over the fields up to the blank line. Lines that are no field are left out.
+/// An iterator over the fields up to the blank line. It skips lines that are not fields.
 pub struct Fields<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Fields<'a> {
-    /// Of the bytes of a header; of a whole message [`Header::of`] finds them.
+    /// Iterates over the bytes of a header. Use [`Header::parse`] for a whole message.
     pub fn of(header: &'a [u8]) -> Self {
         Self { rest: header }
     }
 
-    /// A line with its continuation lines.
+    /// Returns the next line together with its continuation lines.
     fn logical_line(&mut self) -> Option<&'a [u8]> {
         let mut end = line_end(self.rest, 0);
         if is_blank(self.rest.get(..end)?) {
@@ -141,7 +143,7 @@ impl<'a> Iterator for Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// The same, and as errors the lines among them that are none.
+    /// Returns the fields in order, with each line that is not a field as an `Err`.
     pub fn lines(mut self) -> impl Iterator<Item = Result<Field<'a>, &'a [u8]>> + use<'a> {
         std::iter::from_fn(move || self.field_or_line())
     }
@@ -153,28 +155,28 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// What a line is while a header is read.
+/// The role of a line that is read while scanning a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Line {
-    /// Part of the header.
+    /// The line is part of the header.
     Header,
-    /// The last line of the header.
+    /// The blank line that ends the header.
     Blank,
-    /// The first line of the text: the blank line is missing.
+    /// The first line of the body, where the blank line is missing.
     Text,
 }
 
-/// Finds where a header ends, line by line.
+/// Finds the end of a header, line by line.
 #[derive(Default)]
 pub(crate) struct HeaderLines {
-    /// There was a field.
+    /// At least one field has been seen.
     any: bool,
-    /// A value goes on in the next line, although that is not folded.
+    /// The current value continues on the next line, even if that line is not indented.
     open: bool,
 }
 
 impl HeaderLines {
-    /// `rest` is what follows the line.
+    /// Classifies a line. `rest` is the input that follows it.
     pub(crate) fn next(&mut self, line: &[u8], rest: &[u8]) -> Line {
         if is_blank(line) {
             return Line::Blank;
@@ -188,7 +190,8 @@ impl HeaderLines {
             return Line::Header;
         }
         let goes_on = self.open || is_mbox(line) || {
-            // a field that was cut without folding, or some remark: no text, if the fields of a mail go on behind it
+            // A wrapped but unindented value, or other stray text, belongs to the header if a
+            // well-known field follows it.
             self.any && name(rest).is_some_and(|(name, _)| is_known(name))
         };
         self.open = self.open && ends_open(line);
@@ -196,7 +199,8 @@ impl HeaderLines {
     }
 }
 
-/// Where the text begins in a header that nothing ends: behind the last field that mail is known to have.
+/// Returns the offset after the last well-known field. If a header has no blank line, the body
+/// begins there.
 pub(crate) fn behind_known(header: &[u8]) -> usize {
     let mut fields = Fields::of(header);
     let mut end = 0;
@@ -208,7 +212,8 @@ pub(crate) fn behind_known(header: &[u8]) -> usize {
     end
 }
 
-/// Fields that somebody writes into a header and hardly into a text. Only looked at where a blank line is missing.
+/// Returns whether the field name is common in headers and unlikely in body text. This matters only
+/// if the blank line is missing.
 fn is_known(name: &str) -> bool {
     const NAMES: [&str; 33] = [
         "Return-Path",
@@ -251,8 +256,9 @@ fn is_known(name: &str) -> bool {
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || STARTS.iter().any(starts)
 }
 
-/// Name of a field and where its colon is: printable ASCII but colon, up to a colon that spaces may precede (RFC 5322 §4.5). An
-/// address of the web and a time of day look alike, and are none.
+/// Returns the name of a field and the offset of its colon. The name consists of printable ASCII,
+/// and spaces may precede the colon (RFC 5322 §4.5). URLs and times of day look similar and are
+/// excluded.
 pub(crate) fn name(line: &[u8]) -> Option<(&str, usize)> {
     let ends = |byte: &u8| {
         let special =
@@ -269,7 +275,8 @@ pub(crate) fn name(line: &[u8]) -> Option<(&str, usize)> {
     is_field.then_some((name, colon))
 }
 
-/// The line that mbox files have before a message: `From anna@example.net Mon Nov  2 10:00:00 2026`, also quoted.
+/// Returns whether the line is an mbox separator such as
+/// `From anna@example.net Mon Nov  2 10:00:00 2026`, optionally quoted with `>`.
 pub fn is_mbox(line: &[u8]) -> bool {
     const DAYS: [&[u8]; 7] = [b" Mon ", b" Tue ", b" Wed ", b" Thu ", b" Fri ", b" Sat ", b" Sun "];
     let line = line.strip_prefix(b">").unwrap_or(line);
@@ -282,7 +289,8 @@ pub fn is_mbox(line: &[u8]) -> bool {
         })
 }
 
-/// Whether a Content field goes on in the next line, folded or not: parameters are still to come.
+/// Returns whether the line is a Content field that ends with `;`. Its parameters then continue on
+/// the next line, whether or not that line is indented.
 fn is_open(line: &[u8]) -> bool {
     line.get(..8).is_some_and(|start| start.eq_ignore_ascii_case(b"content-")) && ends_open(line)
 }
@@ -295,18 +303,19 @@ fn is_folded(line: &[u8]) -> bool {
     matches!(line.first(), Some(b' ' | b'\t'))
 }
 
-/// Offset behind the line that begins at `from`.
+/// Returns the offset after the line that begins at `from`.
 pub(crate) fn line_end(bytes: &[u8], from: usize) -> usize {
     let rest = bytes.get(from..).unwrap_or_default();
     memchr::memchr(b'\n', rest).map_or(bytes.len(), |at| from + at + 1)
 }
 
-/// Whether a line, with its end, is the one that ends a header.
+/// Returns whether the line, including its line ending, is the blank line that ends a header.
 pub(crate) fn is_blank(line: &[u8]) -> bool {
     matches!(line, b"" | b"\n" | b"\r\n")
 }
 
-/// A field's value on one line, without what could end a line elsewhere.
+/// Unfolds a field value. CR and LF are removed and NUL becomes a space, so that nothing can end a
+/// line when the value is reused.
 pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
     let value = value.trim_ascii();
     if !value.iter().any(|byte| matches!(byte, b'\r' | b'\n' | 0)) {
@@ -332,7 +341,7 @@ mod tests {
 
     #[test]
     fn the_text_begins_where_the_fields_end() {
-        // message, names of fields, text
+        // Each case is the message, the field names and the body.
         for (message, names, text) in [
             ("A: 1\r\nB: 2\r\n\r\nbody", &["A", "B"][..], "body"),
             ("A: 1\r\n 2\r\n\t3\r\nB:\r\n\r\n", &["A", "B"], ""),
@@ -355,10 +364,10 @@ mod tests {
             ("Subject: x\r\n12:30 empty\r\n", &["Subject"], "12:30 empty\r\n"),
             ("Subject: x\r\n \r\ntext\r\n", &["Subject"], "text\r\n"),
             (" folded first\r\nTo: a@x\r\n\r\n", &[], " folded first\r\nTo: a@x\r\n\r\n"),
-            // a line that was cut without folding
+            // A line was wrapped without indentation.
             ("Subject: a long\r\nstory\r\nTo: a@x\r\n\r\ntext", &["Subject", "To"], "text"),
             ("Content-Type: a/b;\r\nboundary=c;\r\nname=d\r\n\r\ntext", &["Content-Type"], "text"),
-            // lines of mbox files
+            // These messages contain mbox separator lines.
             ("From a@x Mon Nov  2 10:00:00 2026\r\nTo: a@x\r\n\r\ntext", &["To"], "text"),
             (
                 "Received: x\r\n>From a@x Mon Nov  2 10:00:00 2026\r\nTo: a@x\r\n\r\ntext",

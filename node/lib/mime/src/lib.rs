@@ -1,8 +1,9 @@
-//! Reading messages as they really are: header fields, addresses, parameters, dates and parts.
+//! Parses real-world messages: header fields, addresses, parameters, dates and MIME parts.
 //!
-//! Every part of the program that looks into a message does it with this crate, so that what is taken is the same everywhere.
-//! Reading is tolerant and never fails; nothing here changes a byte of the message. [`TAKEN`] lists what is taken beside the
-//! forms of the RFCs. What is written is strict. No IO, no clock.
+//! All components that inspect a message use this crate, so that they accept the same input.
+//! Parsing is lenient, never fails and never modifies the message. [`TOLERANCES`] lists the
+//! accepted deviations from the RFCs. Output is strictly conformant. The crate performs no I/O and
+//! reads no clock.
 #![forbid(unsafe_code)]
 
 mod address;

@@ -1,9 +1,9 @@
-//! Media types and transfer encodings, as they were meant.
+//! Normalises media types and transfer encodings, including malformed ones.
 
 use crate::params::{self, Params};
 
-/// Type and subtype of Content-Type. `None` if the field says nothing, so that it counts as missing; both empty if it has a word that
-/// says nothing.
+/// Returns the type and subtype of a Content-Type value. Returns `None` for an empty field, which
+/// counts as missing, and two empty strings for a single unrecognised word.
 pub(crate) fn media_type(text: &str, params: &Params) -> Option<(String, String)> {
     let pair = |kind: &str, subtype: &str| Some((kind.to_owned(), subtype.to_owned()));
     let (kind, subtype) = text.split_once('/').unwrap_or((text, ""));
@@ -12,7 +12,7 @@ pub(crate) fn media_type(text: &str, params: &Params) -> Option<(String, String)
     }
     match if kind.is_empty() { subtype } else { kind } {
         "" if params::find(params, "boundary").is_some() => pair("multipart", "mixed"),
-        // `Content-Type: charset=utf-8`
+        // The field has only parameters, as in `Content-Type: charset=utf-8`.
         "" if !params.is_empty() => pair("text", "plain"),
         "" => None,
         "multipart" | "mixed" => pair("multipart", "mixed"),
@@ -28,13 +28,13 @@ pub(crate) fn media_type(text: &str, params: &Params) -> Option<(String, String)
     }
 }
 
-/// What a part is whose type says nothing.
+/// Returns the media type for a part whose declared type is not recognised.
 pub(crate) fn guess(is_file: bool) -> (String, String) {
     let (kind, subtype) = if is_file { ("application", "octet-stream") } else { ("text", "plain") };
     (kind.to_owned(), subtype.to_owned())
 }
 
-/// Content-Transfer-Encoding in lower case.
+/// Returns the normalised Content-Transfer-Encoding, in lower case.
 pub(crate) fn encoding(value: &str) -> String {
     let encoding = params::parse(value).0;
     let letters: String = encoding.chars().filter(char::is_ascii_alphanumeric).collect();

@@ -1,54 +1,55 @@
-//! What is known of an event, a task or a contact without reading it.
+//! Indexed metadata of events, tasks and contacts.
 
 use serde::{Deserialize, Serialize};
 
-/// What an object is.
+/// The type of a calendar or address book object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ObjectKind {
-    /// VEVENT: something that takes place.
+    /// An event (VEVENT).
     Event,
-    /// VTODO: something to be done.
+    /// A task (VTODO).
     Task,
-    /// VJOURNAL: a note.
+    /// A note (VJOURNAL).
     Note,
-    /// A card of a person, a company or a thing.
+    /// A vCard of a person, an organisation or a resource.
     Contact,
-    /// A card that names other cards.
+    /// A vCard that lists other vCards.
     Group,
 }
 
-/// What is found out about an object when it is stored, so that stores find it without parsing it: every replica has the same,
-/// whatever it knows of time zones.
+/// Metadata that is extracted when an object is stored, so that a store can find the object without
+/// parsing it. All replicas therefore have the same values, whatever time zone data they have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
-    /// UID of iCalendar or vCard.
+    /// The iCalendar or vCard UID.
     pub ident: String,
-    /// What it is.
     pub kind: ObjectKind,
-    /// Beginning of the first date, seconds since the Unix epoch, a day early: all-day events begin at another moment for each viewer.
-    /// [`i64::MIN`] for what has no date.
+    /// The start of the first occurrence, in seconds since the Unix epoch, minus one day, because
+    /// all-day events begin at a different instant for each viewer. It is [`i64::MIN`] for an
+    /// object without a date.
     pub first: i64,
-    /// End of the last date, a day late. [`i64::MAX`] for an endless series, and for what has no date.
+    /// The end of the last occurrence, plus one day. It is [`i64::MAX`] for an unbounded recurrence
+    /// and for an object without a date.
     pub last: i64,
-    /// Sum of the constants below.
+    /// A bit set of the associated constants.
     pub flags: u32,
 }
 
 impl Facts {
-    /// It has several dates.
+    /// The object has several occurrences.
     pub const RECURRING: u32 = 1;
-    /// Whoever has it is free all the same.
+    /// The object does not block time in free/busy queries.
     pub const TRANSPARENT: u32 = 2;
     /// CLASS is PRIVATE or CONFIDENTIAL.
     pub const PRIVATE: u32 = 4;
-    /// Somebody is invited.
+    /// The object has attendees.
     pub const MEETING: u32 = 8;
-    /// It has an alarm.
+    /// The object has an alarm.
     pub const ALARM: u32 = 16;
-    /// A task that is done or given up, an event that was called off.
+    /// The object is a completed or cancelled task, or a cancelled event.
     pub const OVER: u32 = 32;
 
-    /// Whether it may take place within these seconds; the end does not belong to them.
+    /// Returns whether the object may occur in this range of seconds, which excludes `to`.
     pub fn may_overlap(&self, from: i64, to: i64) -> bool {
         self.first < to && self.last >= from
     }

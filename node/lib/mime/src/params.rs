@@ -1,14 +1,15 @@
-//! Values with parameters: Content-Type and Content-Disposition (RFC 2045 §5.1, RFC 2183, RFC 2231).
+//! Parses values with parameters: Content-Type and Content-Disposition (RFC 2045 §5.1, RFC 2183,
+//! RFC 2231).
 
 use crate::{address::token, charset};
 
-/// Most parameters of one field.
+/// Maximum number of parameters in one field.
 const MAX_PARAMS: usize = 64;
 
-/// Bytes in which the next parameter is looked for.
+/// The number of bytes that are searched for the start of the next parameter.
 const AHEAD: usize = 128;
 
-/// Parameters that programs write, for where a `;` is missing.
+/// Common parameter names, which are recognised even where the preceding `;` is missing.
 const KNOWN: [&str; 16] = [
     "boundary",
     "charset",
@@ -28,11 +29,12 @@ const KNOWN: [&str; 16] = [
     "method",
 ];
 
-/// Names and values.
+/// Parameter names and values.
 pub(crate) type Params = Vec<(String, String)>;
 
-/// The value in lower case and its parameters: names in lower case. Pieces of RFC 2231 are one again; what is beyond ASCII in them
-/// stays encoded, as `name*`, which is what clients know (RFC 2231 §6).
+/// Returns the main value in lower case, and the parameters with their names in lower case.
+/// RFC 2231 continuations are joined. Non-ASCII values stay encoded under `name*`, which is the
+/// form that clients understand (RFC 2231 §6).
 pub(crate) fn parse(value: &str) -> (String, Params) {
     parse_checked(value).0
 }
@@ -51,7 +53,7 @@ pub(crate) fn parse_checked(value: &str) -> ((String, Params), bool) {
     ((first, join(params)), is_complete)
 }
 
-/// The value of a parameter as text, whichever way it is written.
+/// Returns the decoded value of a parameter in either plain or RFC 2231 form.
 pub(crate) fn find(params: &[(String, String)], name: &str) -> Option<String> {
     let extended = params.iter().find(|(key, _)| key.strip_suffix('*') == Some(name));
     let plain = || params.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
@@ -61,9 +63,10 @@ pub(crate) fn find(params: &[(String, String)], name: &str) -> Option<String> {
 struct Scan<'a> {
     text: &'a str,
     at: usize,
-    /// A comment goes on to the end: no other is looked for.
+    /// A comment is unterminated, so no further comments are searched for.
     unclosed: bool,
-    /// The same of the quotes of a name.
+    /// A quoted file name is unterminated, so no further closing quotes of file names are searched
+    /// for.
     unquoted: bool,
 }
 
@@ -72,7 +75,7 @@ impl<'a> Scan<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    /// Goes on while a byte is one of these, and over comments.
+    /// Skips comments and any of the bytes in `what`.
     fn skip(&mut self, what: &[u8]) {
         loop {
             let rest = self.rest().as_bytes();
@@ -88,7 +91,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Up to one of these.
+    /// Consumes and returns the text up to the first delimiter.
     fn until(&mut self, ends: &[u8]) -> String {
         let rest = self.rest();
         let length = rest.bytes().position(|byte| ends.contains(&byte)).unwrap_or(rest.len());
@@ -97,7 +100,7 @@ impl<'a> Scan<'a> {
         text
     }
 
-    /// What stands before the parameters.
+    /// Reads the value that precedes the parameters.
     fn first(&mut self) -> String {
         self.skip(b" \t\"");
         let start = self.at;
@@ -109,14 +112,14 @@ impl<'a> Scan<'a> {
             first = format!("{first}/{}", self.until(b"; \t,\"(/"));
         }
         if first.contains('=') {
-            // it is missing
+            // The main value is missing, and this is already a parameter.
             self.at = start;
             return String::new();
         }
         first.to_ascii_lowercase()
     }
 
-    /// The next parameter; `Some(None)` for what is none.
+    /// Reads the next parameter. Returns `Some(None)` for text that is not a parameter.
     fn param(&mut self) -> Option<Option<(String, String)>> {
         self.skip(b"; \t,\"");
         if self.rest().is_empty() {
@@ -141,7 +144,7 @@ impl<'a> Scan<'a> {
         Some((!name.is_empty()).then_some((name, value)))
     }
 
-    /// A quoted string. Those of names may have quotes and backslashes in them that nobody escaped.
+    /// Reads a quoted string. File names may contain unescaped quotes and backslashes.
     fn quoted(&mut self, is_free: bool) -> String {
         let rest = self.rest().get(1..).unwrap_or_default();
         let (mut out, mut chars) = (String::new(), rest.char_indices());
@@ -160,7 +163,7 @@ impl<'a> Scan<'a> {
                 c => out.push(c),
             }
         }
-        // never closed
+        // The string is unterminated.
         self.unquoted |= is_free;
         let end = rest
             .char_indices()
@@ -170,7 +173,7 @@ impl<'a> Scan<'a> {
         rest.get(..end).unwrap_or_default().trim_end_matches(['"', ' ']).to_owned()
     }
 
-    /// A value without quotes that may have white space, semicolons and parentheses in it.
+    /// Reads an unquoted value that may contain whitespace, semicolons and parentheses.
     fn free(&mut self) -> String {
         let rest = self.rest();
         let is_end = |(at, c): &(usize, char)| match c {
@@ -186,7 +189,7 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// Whether a value ends before this: there is nothing more, or another parameter.
+/// Returns whether a value ends before `rest`, because either nothing or another parameter follows.
 fn ends(rest: &str) -> bool {
     let rest = rest.get(..rest.floor_char_boundary(AHEAD)).unwrap_or_default();
     let text = rest.trim_start_matches([' ', '\t']);
@@ -200,7 +203,8 @@ fn ends(rest: &str) -> bool {
     }
 }
 
-/// Whether `name=` stands here.
+/// Returns whether the text begins with `name=`. If `known` is true, the name must be in
+/// [`KNOWN_PARAMS`].
 fn is_param(text: &str, known: bool) -> bool {
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_*.".contains(byte);
     let text = text.get(..text.floor_char_boundary(AHEAD)).unwrap_or_default();
@@ -213,7 +217,8 @@ fn is_param(text: &str, known: bool) -> bool {
         && (!known || KNOWN.iter().any(|known| base.eq_ignore_ascii_case(known.as_bytes())))
 }
 
-/// Puts the pieces of RFC 2231 together, where the first of them stands.
+/// Joins RFC 2231 continuations, and places each joined parameter at the position of its first
+/// section.
 fn join(params: Params) -> Params {
     if !params.iter().any(|(name, _)| name.contains('*')) {
         return params;
@@ -259,7 +264,8 @@ fn join(params: Params) -> Params {
     out
 }
 
-/// The text of pieces, encoded ones and others. The first encoded one names the charset.
+/// Decodes and concatenates encoded and plain sections. The first encoded section declares the
+/// charset.
 fn decode(pieces: &[(bool, impl AsRef<str>)]) -> Option<String> {
     let (mut charset, mut bytes) = (None, Vec::new());
     for (is_encoded, value) in pieces {
@@ -296,7 +302,7 @@ fn decode(pieces: &[(bool, impl AsRef<str>)]) -> Option<String> {
     Some(text.replace(|c: char| c.is_control(), " "))
 }
 
-/// `utf-8''Gr%C3%BC%C3%9Fe`.
+/// Encodes text as an RFC 2231 extended value, such as `utf-8''Gr%C3%BC%C3%9Fe`.
 fn encode(text: &str) -> String {
     let mut out = String::from("utf-8''");
     for byte in text.bytes() {
@@ -326,7 +332,7 @@ mod tests {
             ),
             ("", "", vec![]),
             (";;=x;boundary=", "", vec![("boundary", "")]),
-            // RFC 2231
+            // These cases use RFC 2231.
             ("a/b; filename*0*=utf-8''a%20; filename*1=b", "a/b", vec![("filename", "a b")]),
             (
                 "a/b; boundary*1=\"two_=\"; boundary*0=\"=_one\"",
@@ -344,7 +350,7 @@ mod tests {
                 "a/b",
                 vec![("name", "Gr.pdf"), ("name*", "utf-8''Gr%C3%BC.pdf")],
             ),
-            // what was meant
+            // These cases are malformed but recoverable.
             ("multipart/mixed boundary=\"b\"", "multipart/mixed", vec![("boundary", "b")]),
             ("text/plain charset=utf-8", "text/plain", vec![("charset", "utf-8")]),
             ("text/html, charset=utf-8", "text/html", vec![("charset", "utf-8")]),

@@ -1,4 +1,5 @@
-//! Envelope and body structure of a message (RFC 9051 §7.5.2), parsed once at append and cached.
+//! The envelope and body structure of a message (RFC 9051 §7.5.2), which are parsed once on append
+//! and cached.
 
 mod content;
 mod decode;
@@ -9,67 +10,61 @@ use serde::{Deserialize, Serialize};
 use crate::{decode_words, params};
 pub use decode::base64;
 
-/// What IMAP's ENVELOPE and BODYSTRUCTURE need, and where each part lies in the message.
+/// The data for IMAP's ENVELOPE and BODYSTRUCTURE, with the position of each part in the message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Structure {
-    /// Envelope.
     pub envelope: MailEnvelope,
-    /// The outermost part.
+    /// The top-level part.
     pub root: Part,
 }
 
-/// Header fields of ENVELOPE as they stand in the message, unfolded, still encoded (RFC 2047).
+/// The header fields of ENVELOPE, unfolded but not decoded (RFC 2047).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailEnvelope {
-    /// Date field, text.
+    /// The text of the Date field.
     pub date: Option<String>,
-    /// Date field, seconds since the Unix epoch.
+    /// The Date field in seconds since the Unix epoch.
     pub sent: Option<i64>,
-    /// Subject.
     pub subject: Option<String>,
-    /// From.
     pub from: Vec<MailAddress>,
-    /// Sender; From if missing.
+    /// The Sender field, which defaults to From.
     pub sender: Vec<MailAddress>,
-    /// Reply-To; From if missing.
+    /// The Reply-To field, which defaults to From.
     pub reply_to: Vec<MailAddress>,
-    /// To.
     pub to: Vec<MailAddress>,
-    /// Cc.
     pub cc: Vec<MailAddress>,
-    /// Bcc.
     pub bcc: Vec<MailAddress>,
-    /// In-Reply-To.
     pub in_reply_to: Option<String>,
-    /// Message-ID.
     pub message_id: Option<String>,
 }
 
 /// An address, or the start or end of a group (RFC 9051 §7.5.2: host is NIL).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailAddress {
-    /// Display name.
+    /// The display name.
     pub name: Option<String>,
-    /// Local part; in a group start, its name; in a group end, `None`.
+    /// The local part. It is the group name at the start of a group, and `None` at the end of a
+    /// group.
     pub mailbox: Option<String>,
-    /// Domain; `None` at the start and end of a group.
+    /// The domain. It is `None` at the start and end of a group.
     pub host: Option<String>,
 }
 
-/// A body part.
+/// A MIME body part.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// Media type, lower case.
+    /// The media type, in lower case.
     pub kind: String,
-    /// Media subtype, lower case.
+    /// The media subtype, in lower case.
     pub subtype: String,
-    /// Parameters of Content-Type. What is beyond ASCII in an encoded one stays encoded, as `name*` (RFC 2231 §6).
+    /// The Content-Type parameters. Non-ASCII extended values stay encoded under `name*`
+    /// (RFC 2231 §6).
     pub params: Vec<(String, String)>,
     /// Content-ID.
     pub id: Option<String>,
     /// Content-Description.
     pub description: Option<String>,
-    /// Content-Transfer-Encoding, lower case; `7bit` if missing.
+    /// Content-Transfer-Encoding in lower case, which defaults to `7bit`.
     pub encoding: String,
     /// Content-MD5.
     pub md5: Option<String>,
@@ -79,27 +74,27 @@ pub struct Part {
     pub language: Vec<String>,
     /// Content-Location.
     pub location: Option<String>,
-    /// Offset of the part's header in the message.
+    /// The offset of the part's header in the message.
     pub header: u32,
-    /// Offset of the part's body, behind the blank line.
+    /// The offset of the part's body, after the blank line.
     pub body: u32,
-    /// Offset behind the last byte of the part's body.
+    /// The offset after the last byte of the part's body.
     pub end: u32,
-    /// Lines in the body.
+    /// The number of lines in the body.
     pub lines: u32,
-    /// Parts of a multipart, in order.
+    /// The parts of a multipart, in order.
     pub children: Vec<Part>,
     /// The message of a message/rfc822 part. Its offsets count from the start of the outermost message.
     pub message: Option<Box<Structure>>,
 }
 
 impl Part {
-    /// A parameter of Content-Type as text, whichever way it is written.
+    /// Returns the decoded value of a Content-Type parameter in either plain or RFC 2231 form.
     pub fn param(&self, name: &str) -> Option<String> {
         params::find(&self.params, name)
     }
 
-    /// The name of an attachment, as a person reads it.
+    /// Returns the decoded file name of an attachment.
     pub fn file_name(&self) -> Option<String> {
         let disposition = self.disposition.as_ref();
         let name = disposition.and_then(|(_, list)| params::find(list, "filename"));
@@ -109,16 +104,16 @@ impl Part {
 }
 
 impl Structure {
-    /// Deepest nesting of parts; what lies deeper is opaque text.
+    /// Maximum nesting depth of parts. Deeper content is treated as opaque.
     pub const MAX_DEPTH: usize = 64;
-    /// Most parts; what comes after is part of the last one.
+    /// Maximum number of parts. Any further content is included in the last part.
     pub const MAX_PARTS: usize = 2_000;
-    /// Most addresses in one header field.
+    /// Maximum number of addresses in one header field.
     pub const MAX_ADDRESSES: usize = 5_000;
 
-    /// Parses a message. Never fails, whatever the bytes are: mail without any structure is one text
-    /// part. Takes time in proportion to the length; up to a second for the largest, so not for the
-    /// async runtime.
+    /// Parses a message. This never fails: a message without any structure is a single text part.
+    /// The time is linear in the length and reaches a second for the largest messages, so do not
+    /// call this on the async runtime.
     pub fn parse(message: &[u8]) -> Self {
         walk::structure(message).0
     }

@@ -1,15 +1,16 @@
-//! What is taken beside the forms of the RFCs, and what it is read as: the one place that says so. A test runs each example.
+//! The single list of accepted deviations from the RFCs, with the interpretation of each. A test
+//! runs every example.
 
-/// One kind of what programs and people write.
+/// One kind of non-conformant input that the parser accepts.
 #[derive(Clone, Copy, Debug)]
 pub struct Taken {
-    /// Where it stands: a field, or `message`.
+    /// The header field in which the deviation occurs, or `message`.
     pub field: &'static str,
-    /// What is taken, in words.
     pub what: &'static str,
-    /// Value of the field, or a whole message.
+    /// An example field value, or a whole message.
     pub example: &'static [u8],
-    /// What it is read as, written properly; of a message, its text.
+    /// The interpretation of the example in conformant syntax. For a whole message, this is its
+    /// body.
     pub read_as: &'static str,
 }
 
@@ -22,7 +23,7 @@ const fn taken(
     Taken { field, what, example, read_as }
 }
 
-/// All of them.
+/// All accepted deviations.
 #[rustfmt::skip]
 pub const TAKEN: &[Taken] = &[
     taken("message", "no header", b"Tank is empty\r\n", "Tank is empty\r\n"),
@@ -75,7 +76,7 @@ mod tests {
         }
         let mut message = format!("{field}: ").into_bytes();
         message.extend_from_slice(example);
-        // one part of the boundary that the examples name
+        // The body has one part for each boundary that the examples declare.
         message.extend_from_slice(b"\r\n\r\n--b\r\n\r\n--b--\r\n------=_Part:1\r\n\r\n");
         let Structure { envelope, root } = Structure::parse(&message);
         match *field {

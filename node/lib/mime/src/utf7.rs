@@ -5,7 +5,7 @@ use base64::{
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
 
-/// Base64 with `,` for `/`, without padding.
+/// Returns a base64 engine that uses `,` instead of `/` and no padding.
 fn engine() -> Option<GeneralPurpose> {
     let alphabet =
         alphabet::Alphabet::new("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+,");
@@ -15,7 +15,7 @@ fn engine() -> Option<GeneralPurpose> {
     alphabet.ok().map(|alphabet| GeneralPurpose::new(&alphabet, config))
 }
 
-/// Unicode to modified UTF-7.
+/// Encodes a name in modified UTF-7.
 pub fn encode(name: &str) -> String {
     let mut out = String::with_capacity(name.len());
     let mut run = Vec::new();
@@ -44,7 +44,7 @@ fn shift_out(run: &mut Vec<u8>, out: &mut String) {
     }
 }
 
-/// Modified UTF-7 to Unicode. `None` if it is malformed.
+/// Decodes a name from modified UTF-7. Returns `None` if it is malformed.
 pub fn decode(name: &str) -> Option<String> {
     if !name.is_ascii() {
         return None;

@@ -1,51 +1,49 @@
-//! What goes wrong with a place or a server.
+//! Errors of storage backends and servers.
 
 use std::io;
 
-/// The result of anything here.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// What went wrong, and what to do about it. Holds no secret.
+/// A storage error, displayed with a suggested remedy. It never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}. {}", .fault.remedy())]
 pub struct Error {
-    /// Of which kind it is.
     pub fault: Fault,
-    /// What happened, without the remedy.
+    /// A description of the failure, without the remedy.
     pub what: String,
 }
 
 /// The kinds of errors that callers treat differently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// No answer, or not mounted. Later it may work.
+    /// The server does not respond, or the file system is not mounted. A retry may succeed.
     Away,
-    /// No room, or over a quota.
+    /// The storage is full or over quota.
     Full,
-    /// The sign-on or the rights do not do.
+    /// Authentication failed, or permission was denied.
     Refused,
-    /// No such file or folder.
+    /// The file or folder does not exist.
     NotFound,
-    /// The certificate is not believed.
+    /// The server certificate is not trusted.
     Untrusted {
-        /// SHA-256 of the one that was shown, as `AB:CD:…`.
+        /// The SHA-256 fingerprint of the presented certificate, as `AB:CD:…`.
         fingerprint: String,
     },
-    /// A file or an answer is larger than the caller takes.
+    /// A file or response exceeds the caller's limit.
     TooLarge,
-    /// A name or a description cannot be right.
+    /// A name or the location is invalid.
     Invalid,
-    /// Anything else.
+    /// Any other failure.
     Failed,
 }
 
 impl Fault {
-    /// An error of this kind.
+    /// Creates an error of this kind.
     pub fn of(self, what: impl Into<String>) -> Error {
         Error { fault: self, what: what.into() }
     }
 
-    /// What an administrator can do.
+    /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Away => "Check that it is running and that every node can reach it",
@@ -63,7 +61,7 @@ impl Fault {
 }
 
 impl Error {
-    /// What the system said about `subject`.
+    /// Classifies an I/O error that concerns `subject`.
     pub(crate) fn io(subject: &str, error: &io::Error) -> Self {
         use io::ErrorKind as K;
         let fault = match error.kind() {

@@ -1,4 +1,4 @@
-//! A folder of this machine.
+//! Storage in a directory on this machine.
 
 use std::{
     ffi::OsString,
@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 
 use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names};
 
-/// A mount that hangs keeps every thread that touches it: it gets no more than these.
+/// The limit on blocking threads. A hung mount blocks every thread that accesses it.
 const THREADS: usize = 16;
 
 pub(crate) struct Folder {
@@ -32,7 +32,7 @@ fn is_mounted(path: &Path) -> bool {
     matches!((device(path), device(&path.join(".."))), (Ok(own), Ok(above)) if own != above)
 }
 
-/// The real path of a place that is there.
+/// Returns the canonical root path, or an error if the root is missing or not mounted.
 fn present(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
     if let Some(mount) = mount.filter(|mount| !is_mounted(mount)) {
         return Err(Fault::Away.of(format!("nothing is mounted at {}", mount.display())));
@@ -43,7 +43,7 @@ fn present(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
     })
 }
 
-/// Where the file system of a folder is mounted, unless that is `/`.
+/// Returns the mount point of a directory's file system, unless that is `/`.
 pub(crate) async fn mount_of(path: &str) -> Result<Option<String>> {
     let folder = Folder::new(path, None);
     let looked = folder.work(path, |root, _| {
@@ -55,7 +55,7 @@ pub(crate) async fn mount_of(path: &str) -> Result<Option<String>> {
     found.map_err(|error| error.fault.of(format!("{path}: {}", error.what)))
 }
 
-/// The real path, if no link on the way leads out of `root`.
+/// Returns the canonical path, or an error if a symbolic link leads outside `root`.
 fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let real = root.join(path).canonicalize()?;
     let leaves =
@@ -63,7 +63,7 @@ fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
     if real.starts_with(root) { Ok(real) } else { Err(leaves()) }
 }
 
-/// Makes the folders of `path` so that they outlast a power cut.
+/// Creates the directories of `path` and syncs them, so that they survive a power failure.
 fn make_folders(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let mut at = root.to_owned();
     for name in path {
@@ -87,8 +87,8 @@ impl Folder {
         Self { root: root.into(), mount: mount.map(PathBuf::from), threads }
     }
 
-    /// Runs `work` with the real root and the path below it, if the place is there. The root is never made: it would
-    /// be made on the node's own disk.
+    /// Runs `work` with the canonical root and the relative path, if the root is available. The
+    /// root is never created, because it could end up on the node's own disk.
     async fn work<T: Send + 'static>(
         &self,
         path: &str,
@@ -102,7 +102,8 @@ impl Folder {
             let below = PathBuf::from(OsString::from_vec(names::bytes(&path)));
             let subject = if path.is_empty() { "the folder".into() } else { names::shown(&path) };
             let done = work(&real, &below).map_err(|error| Error::io(&subject, &error));
-            // what was seen or written after the disk has gone says nothing about the place
+            // The root is checked again, because a result obtained after the disk disappeared is
+            // meaningless.
             present(&root, mount.as_deref()).and(done)
         });
         done.await.map_err(|error| Fault::Failed.of(error.to_string()))?
@@ -136,7 +137,7 @@ impl Place for Folder {
 
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
         self.work(path, move |root, path| {
-            // opening a pipe would wait for its writer
+            // Without `O_NONBLOCK`, opening a FIFO would wait for a writer.
             let flags = OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW;
             let mut file = OpenOptions::new()
                 .read(true)

@@ -1,4 +1,4 @@
-//! What holds for every kind of place: checked paths, time limits, a second try.
+//! The behaviour common to all backends: path validation, timeouts and one retry.
 
 use std::time::Duration;
 
@@ -6,23 +6,24 @@ use bytes::Bytes;
 
 use crate::{Entry, Fault, Place, Result, async_trait, names};
 
-/// How long a call may take that moves no data.
+/// The timeout of a call that transfers no data.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a listing may take: a Maildir can have a million files.
+/// The timeout of a listing. A Maildir can hold a million files.
 const LISTING: Duration = Duration::from_secs(900);
-/// The slowest line that is waited for, in bytes a second.
+/// The lowest transfer rate that timeouts allow for.
 const SLOWEST: u64 = 32 << 10;
-/// The longest wait, however much is moved.
+/// The upper limit of any timeout, regardless of the transfer size.
 const LONGEST: Duration = Duration::from_secs(3600);
 
-/// A kind of place, made safe to use. The kind drops a connection that has failed or whose call was given up.
+/// Wraps a backend with validation, timeouts and retries. The backend must drop a connection that
+/// has failed or whose call was cancelled.
 pub(crate) struct Guarded<P> {
     pub(crate) place: P,
-    /// The place, for people.
+    /// The location, for error messages.
     pub(crate) name: String,
 }
 
-/// How long moving so many bytes may take.
+/// Returns the timeout for transferring the given number of bytes.
 pub(crate) fn time_for(bytes: u64) -> Duration {
     (PATIENCE + Duration::from_secs(bytes / SLOWEST)).min(LONGEST)
 }
@@ -32,7 +33,8 @@ fn check_file(path: &str) -> Result<()> {
 }
 
 impl<P> Guarded<P> {
-    /// Every call can be repeated, and a connection that was idle may have ended long ago: so one more try.
+    /// Runs a call with a timeout and one retry. All calls are idempotent, and an idle connection
+    /// may have been closed long ago.
     async fn call<T, F>(&self, limit: Duration, call: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
@@ -63,7 +65,7 @@ impl<P: Place> Place for Guarded<P> {
 
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
         check_file(path)?;
-        // servers count in signed numbers
+        // Servers use signed offsets.
         let offset = offset.min(i64::MAX as u64 / 2);
         let length = length.min(i64::MAX as u64 / 2);
         self.call(time_for(length), || self.place.read_range(path, offset, length)).await

@@ -1,4 +1,4 @@
-//! HTTP/1.1 with one server.
+//! An HTTP/1.1 client for a single server.
 
 use std::time::Duration;
 
@@ -15,26 +15,27 @@ use crate::{
     net::{self, Stream},
 };
 
-/// How long a server may be silent within an answer.
+/// The maximum time between two frames of a response body.
 const SILENCE: Duration = Duration::from_secs(60);
-/// Most connections that are kept for later.
 const IDLE: usize = 8;
 
 type Line = SendRequest<Full<Bytes>>;
 
-/// Asks one server, and no other: it follows no redirection. Keeps connections; requests may run side by side.
+/// A client for one server, which does not follow redirects. It pools connections, and requests may
+/// run concurrently.
 pub struct Client {
     host: String,
     port: u16,
     secure: bool,
-    /// The value of `Host`.
+    /// The value of the `Host` header.
     authority: HeaderValue,
     fingerprint: Option<String>,
     idle: Mutex<Vec<Line>>,
 }
 
 impl Client {
-    /// For the server of this URL (`https://` or `http://`), whose path does not count. See [`net::secure`] on the fingerprint.
+    /// Creates a client for the server of an `https://` or `http://` URL, ignoring the path. See
+    /// [`net::start_tls`] for the fingerprint.
     pub fn new(url: &str, fingerprint: Option<&str>) -> Result<Self> {
         let bad = || Fault::Invalid.of("A URL is https://host or http://host, without a password");
         let url: Uri = url.parse().map_err(|_| bad())?;
@@ -55,9 +56,10 @@ impl Client {
         })
     }
 
-    /// Sends a request, of whose URI only path and query count, and returns the answer whatever its status.
-    /// [`Fault::TooLarge`] if its body has more than `most` bytes. The request must be one that can be repeated: it is,
-    /// if a kept connection turns out to have ended.
+    /// Sends a request, using only the path and query of its URI, and returns the response whatever
+    /// its status. Returns [`StorageErrorKind::TooLarge`] if the body exceeds `max_size` bytes. The
+    /// request must be idempotent, because it is resent if a pooled connection turns out to be
+    /// closed.
     pub async fn send(&self, request: Request<Bytes>, most: usize) -> Result<Response<Bytes>> {
         let kept = self.idle.lock().pop();
         if let Some(line) = kept {
@@ -77,7 +79,7 @@ impl Client {
         };
         let shaken = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (line, connection) = shaken.map_err(|error| self.broken(&error))?;
-        // it ends when `line` and its answer are dropped
+        // The task ends when `sender` and its response are dropped.
         tokio::spawn(connection);
         Ok(line)
     }
@@ -99,7 +101,7 @@ impl Client {
         sent.headers_mut().insert(header::HOST, self.authority.clone());
         sent.headers_mut().insert(header::USER_AGENT, HeaderValue::from_static("posthouse"));
         if request.method() == Method::PUT {
-            // also for an empty body, which S3 does not take otherwise
+            // S3 requires the header even for an empty body.
             sent.headers_mut().insert(header::CONTENT_LENGTH, request.body().len().into());
         }
         let silent = |_| Fault::Away.of(format!("{} does not answer", self.host));

@@ -1,7 +1,9 @@
-//! Places where files lie: a folder, an SMB or NFS share, S3 storage. Knows nothing of mail.
+//! File storage in a local directory, on an SMB or NFS share, or in an S3 bucket. The crate knows
+//! nothing about mail.
 //!
-//! A [`Location`] says where a place is, and [`Location::open`] gives the [`Place`]. [`net`] and [`http`] are the way to
-//! a server that an administrator has named.
+//! A [`StorageLocation`] describes the storage, and [`StorageLocation::open`] returns a
+//! [`RemoteStorage`] for it. [`net`] and [`http`] connect to servers that an administrator has
+//! configured.
 #![forbid(unsafe_code)]
 
 mod error;
@@ -25,20 +27,22 @@ pub use self::{
     names::{is_temporary, join, shown},
 };
 
-/// Where files lie.
+/// A file storage backend.
 ///
-/// A path is relative to the place, with `/` between its names; the empty one is the place itself. `.` and `..` are
-/// refused. Every call has a time limit and connects anew if it must; calls may run side by side.
+/// Paths are relative to the storage root and use `/` as the separator. The empty path is the root,
+/// and `.` and `..` are rejected. Every call has a timeout and reconnects if necessary. Calls may
+/// run concurrently.
 #[async_trait]
 pub trait Place: Send + Sync {
-    /// What is in a folder, ordered by name. [`Fault::NotFound`] if there is no such folder; S3 knows no empty folders,
-    /// so there it is the same. The place itself is never "not found": it is empty or away.
+    /// Lists a folder, sorted by name. Returns [`StorageErrorKind::NotFound`] if the folder does
+    /// not exist, or if it is empty on S3, which has no empty folders. The root is never reported
+    /// as not found: it is either empty or unavailable.
     async fn list(&self, folder: &str) -> Result<Vec<Entry>>;
 
-    /// `length` bytes from `offset` on; fewer only where the file ends.
+    /// Reads `length` bytes at `offset`. Returns fewer only at the end of the file.
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes>;
 
-    /// A whole file. [`Fault::TooLarge`] if it has more than `most` bytes.
+    /// Reads a whole file. Returns [`StorageErrorKind::TooLarge`] if it exceeds `max_size` bytes.
     async fn read(&self, path: &str, most: u64) -> Result<Bytes> {
         let content = self.read_range(path, 0, most.saturating_add(1)).await?;
         if content.len() as u64 > most {
@@ -47,34 +51,33 @@ pub trait Place: Send + Sync {
         Ok(content)
     }
 
-    /// Makes or replaces a file, and the folders above it. It is there whole or not at all, and on disk when this returns.
-    /// A crash may leave a file for which [`is_temporary`] holds.
+    /// Atomically creates or replaces a file, creating its parent folders. The file is durable when
+    /// the call returns. A crash may leave a file that [`is_temporary`] recognises.
     async fn put(&self, path: &str, content: Bytes) -> Result<()>;
 
-    /// Removes a file. One that is not there is no error.
+    /// Removes a file. A missing file is not an error.
     async fn remove(&self, path: &str) -> Result<()>;
 }
 
-/// One thing in a folder.
+/// An entry in a folder listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name, good for paths. Bytes that are no UTF-8 stand as private characters: [`shown`] is for people.
+    /// The name, usable in paths. Bytes that are not valid UTF-8 are mapped to private-use
+    /// characters; use [`display_path`] for output.
     pub name: String,
-    /// What it is.
     pub kind: Kind,
-    /// Bytes of a file.
+    /// The size of a file in bytes.
     pub size: u64,
-    /// When it was last written, in seconds since 1970.
+    /// The modification time, in seconds since the Unix epoch.
     pub modified: Option<i64>,
 }
 
-/// What an entry is.
+/// The type of a folder entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A plain file.
+    /// A regular file.
     File,
-    /// A folder.
     Folder,
-    /// A link, a device, or something that cannot be looked at.
+    /// A symbolic link, a device, or an entry whose metadata cannot be read.
     Other,
 }

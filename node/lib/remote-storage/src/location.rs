@@ -1,4 +1,4 @@
-//! Where a place is.
+//! Describes where a storage backend is.
 
 use std::{fmt, path::Path, sync::Arc};
 
@@ -11,94 +11,99 @@ use crate::{
     smb::Smb,
 };
 
-/// User and group of NFS, unless others are named.
+/// The default NFS user and group id.
 const NOBODY: u32 = 65534;
 
-/// Where a place is. Holds no secret: the password of a share or the secret key of S3 is kept apart.
+/// The location of remote storage. It contains no secret: the share password or S3 secret key is
+/// stored separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
 #[schema(as = PlaceLocation)]
 pub enum Location {
-    /// A folder of the node that does the work. It must exist.
+    /// An existing directory on the node that runs the job.
     Folder {
-        /// Its whole path.
+        /// The absolute path.
         path: String,
-        /// Where the disk or share that it is on is mounted. While nothing is mounted there, the place is away.
+        /// The mount point of the disk or share that holds the directory. The storage is
+        /// unavailable while nothing is mounted there.
         #[serde(default)]
         mount: Option<String>,
     },
-    /// A share of Windows, Samba or a NAS (SMB 2 and 3).
+    /// An SMB 2 or 3 share on Windows, Samba or a NAS.
     Smb {
-        /// Name or address of the server.
+        /// The host name or IP address of the server.
         host: String,
-        /// If not 445.
+        /// The port, if it is not 445.
         #[serde(default)]
         port: Option<u16>,
-        /// Name of the share.
+        /// The name of the share.
         share: String,
-        /// A folder in it.
+        /// A directory within the share.
         #[serde(default)]
         path: String,
-        /// `name`, `DOMAIN\name` or `name@domain`.
+        /// The user, as `name`, `DOMAIN\name` or `name@domain`.
         user: String,
     },
-    /// An export of NFS version 3.
+    /// An NFS version 3 export.
     Nfs {
-        /// Name or address of the server.
+        /// The host name or IP address of the server.
         host: String,
-        /// The path that it exports.
+        /// The exported path.
         export: String,
-        /// A folder in it.
+        /// A directory within the export.
         #[serde(default)]
         path: String,
-        /// As which user files are read and written; 65534 (nobody) if left out.
+        /// The user id for file access. The default is 65534 (nobody).
         #[serde(default)]
         uid: Option<u32>,
-        /// As which group; 65534 if left out.
+        /// The group id for file access. The default is 65534.
         #[serde(default)]
         gid: Option<u32>,
-        /// Port of NFS, if the server's port mapper is not to be asked.
+        /// The NFS port. By default, the server's port mapper is queried.
         #[serde(default)]
         port: Option<u16>,
-        /// Port of its mount service, likewise.
+        /// The port of the mount service. By default, the server's port mapper is queried.
         #[serde(default)]
         mount_port: Option<u16>,
     },
-    /// A bucket of storage that speaks S3.
+    /// A bucket in S3-compatible storage.
     S3 {
-        /// `https://host[:port]`, without the bucket.
+        /// The endpoint as `https://host[:port]`, without the bucket.
         endpoint: String,
-        /// `us-east-1` if empty.
+        /// The region. The default is `us-east-1`.
         #[serde(default)]
         region: String,
-        /// Name of the bucket. It must exist.
+        /// The name of an existing bucket.
         bucket: String,
-        /// A folder in it.
+        /// A folder (key prefix) within the bucket.
         #[serde(default)]
         path: String,
-        /// The public half of the key.
+        /// The access key id.
         access_key: String,
-        /// Whether the bucket is asked as `bucket.host` rather than `host/bucket`.
+        /// Whether to use virtual-hosted-style URLs (`bucket.host`) instead of path-style URLs
+        /// (`host/bucket`).
         #[serde(default)]
         host_style: bool,
-        /// SHA-256 of the certificate to trust, if no known authority vouches for it.
+        /// The SHA-256 fingerprint of the certificate to trust, if it is not issued by a trusted
+        /// CA.
         #[serde(default)]
         fingerprint: Option<String>,
     },
 }
 
 impl Location {
-    /// A folder of this machine.
+    /// Returns the location of a local directory.
     pub fn folder(path: impl AsRef<Path>) -> Self {
         Self::Folder { path: path.as_ref().to_string_lossy().into_owned(), mount: None }
     }
 
-    /// Whether [`open`](Self::open) needs a secret.
+    /// Returns whether [`open`](Self::open) needs a secret.
     pub fn needs_secret(&self) -> bool {
         matches!(self, Self::Smb { .. } | Self::S3 { .. })
     }
 
-    /// The description as it is to be kept. Call it when an administrator names the place: it notes the mount of a folder.
+    /// Validates the location and returns the form to store, which records the mount point of a
+    /// local directory. Call this when an administrator enters the location.
     pub async fn settled(mut self) -> Result<Self> {
         self.check()?;
         if let Self::Folder { path, mount: mount @ None } = &mut self {
@@ -107,7 +112,7 @@ impl Location {
         Ok(self)
     }
 
-    /// The place. Connects only when it is used; fails only if the description cannot be right.
+    /// Returns the backend, which connects on first use. Fails only if the location is invalid.
     pub fn open(&self, secret: &str) -> Result<Arc<dyn Place>> {
         self.check()?;
         let name = self.to_string();

@@ -1,15 +1,16 @@
-//! Names and paths within a place.
+//! File names and paths within a storage backend.
 
 use crate::{Fault, Result};
 
-/// A byte that is no UTF-8 stands as this private character plus its value.
+/// A byte that is not valid UTF-8 is represented by this private-use code point plus the byte's
+/// value.
 const ESCAPE: u32 = 0x10_FE00;
-/// How files begin that are not whole yet.
+/// The name prefix of files that are still being written.
 const TEMPORARY: &str = "unfinished-";
-/// Longest path in bytes.
+/// The maximum length of a path in bytes.
 const MAX_PATH: usize = 4096;
 
-/// The path of `name` in `folder`.
+/// Returns the path of `name` in `folder`.
 pub fn join(folder: &str, name: &str) -> String {
     match (folder, name) {
         ("", only) | (only, "") => only.to_owned(),
@@ -17,7 +18,7 @@ pub fn join(folder: &str, name: &str) -> String {
     }
 }
 
-/// A name or path for people: what is no text stands as `%E4`.
+/// Formats a name or path for display. Invalid and control bytes are percent-encoded, as in `%E4`.
 pub fn shown(path: &str) -> String {
     let mut text = String::new();
     for c in path.chars() {
@@ -29,23 +30,25 @@ pub fn shown(path: &str) -> String {
     text
 }
 
-/// Whether a file of this name is being written, or was when its writer died. An old one can be removed.
+/// Returns whether the name is that of a file that is being written, or whose writer crashed. Old
+/// files of this kind can be deleted.
 pub fn is_temporary(name: &str) -> bool {
     let rest = name.strip_prefix(TEMPORARY);
     rest.is_some_and(|rest| rest.len() == 16 && rest.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
-/// A name that nobody else uses. No dot comes first: Samba would hide the file, under its later name too.
+/// Returns a unique temporary name. It does not start with a dot, because Samba would hide the file
+/// even after it is renamed.
 pub(crate) fn temporary() -> String {
     format!("{TEMPORARY}{:016x}", rand::random::<u64>())
 }
 
-/// The folder of a path, and its last name.
+/// Splits a path into its folder and its last component.
 pub(crate) fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-/// Refuses a path that could lead out of the place.
+/// Rejects a path that could escape the storage root.
 pub(crate) fn check(path: &str) -> Result<()> {
     let is_bad = |name: &str| matches!(name, "" | "." | "..") || name.contains('\0');
     if path.len() > MAX_PATH {
@@ -57,12 +60,13 @@ pub(crate) fn check(path: &str) -> Result<()> {
     Ok(())
 }
 
-/// Only bytes above ASCII are ever escaped, so no `/` or `.` can hide in a name.
+/// Returns the byte that an escape character represents. Only non-ASCII bytes are escaped, so a
+/// name cannot hide a `/` or `.`.
 fn escaped(c: char) -> Option<u8> {
     u8::try_from(u32::from(c).checked_sub(ESCAPE)?).ok().filter(|byte| !byte.is_ascii())
 }
 
-/// A name as text from which [`bytes`] makes the same name again.
+/// Converts a file name to a string, from which [`encode_name`] recovers the original bytes.
 pub(crate) fn text(name: &[u8]) -> String {
     let escape = |byte: &u8| char::from_u32(ESCAPE + u32::from(*byte));
     let mut text = String::new();
@@ -78,7 +82,7 @@ pub(crate) fn text(name: &[u8]) -> String {
     text
 }
 
-/// A name or path as the file system has it.
+/// Converts a name or path to the bytes that the file system uses.
 pub(crate) fn bytes(text: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! Connections to a server that an administrator has named, with TLS or without.
+//! TCP and TLS connections to servers that an administrator has configured.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -26,7 +26,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::{Fault, Result};
 
-/// How long finding a server, connecting to it or a handshake may take.
+/// The timeout for each of DNS resolution, connecting and a handshake.
 pub(crate) const CONNECTING: Duration = Duration::from_secs(20);
 
 static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
@@ -35,7 +35,7 @@ static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
     roots
 });
 
-/// A connection of either kind: `Box<dyn Stream>`.
+/// A plaintext or TLS connection, used as `Box<dyn Stream>`.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
@@ -43,7 +43,7 @@ fn bare(host: &str) -> &str {
     host.trim_matches(['[', ']'])
 }
 
-/// Refuses what is neither the name nor the address of a host.
+/// Rejects anything that is not a host name or IP address.
 pub fn check_host(host: &str) -> Result<()> {
     if bare(host).parse::<IpAddr>().is_ok() || ServerName::try_from(host).is_ok() {
         return Ok(());
@@ -51,7 +51,7 @@ pub fn check_host(host: &str) -> Result<()> {
     Err(Fault::Invalid.of("A server is given by its name or address alone"))
 }
 
-/// The addresses of a host.
+/// Resolves a host to its addresses.
 pub(crate) async fn find(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
     match timeout(CONNECTING, tokio::net::lookup_host((bare(host), port))).await {
         Ok(Ok(found)) => Ok(found.collect()),
@@ -59,7 +59,7 @@ pub(crate) async fn find(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
     }
 }
 
-/// Connects in the clear, to the first address that answers.
+/// Opens a TCP connection to the first address that accepts it.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
     let mut why = "it has no address".to_owned();
     let found = find(host, port).await?;
@@ -77,8 +77,9 @@ pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
     Err(Fault::Away.of(format!("{host} cannot be reached at port {port}: {why}")))
 }
 
-/// Starts TLS on a connection to `host`. With a fingerprint only that certificate is believed, whatever its names and
-/// dates; without, the authorities of the system decide. [`Fault::Untrusted`] tells what was shown.
+/// Starts TLS on a connection to `host`. With a fingerprint, only that certificate is trusted,
+/// regardless of its names and validity period. Otherwise the system's CAs are used.
+/// [`StorageErrorKind::Untrusted`] carries the fingerprint of a rejected certificate.
 pub async fn secure<S: Stream>(
     stream: S,
     host: &str,
@@ -118,7 +119,7 @@ pub async fn secure<S: Stream>(
     })
 }
 
-/// The digits of a fingerprint, however it was written. An empty one is none.
+/// Normalises a fingerprint to upper-case hexadecimal digits. An empty fingerprint yields `None`.
 pub fn pinned(fingerprint: Option<&str>) -> Result<Option<String>> {
     let digits = fingerprint.unwrap_or_default().replace([':', ' '], "").to_ascii_uppercase();
     match digits.len() {
@@ -128,18 +129,18 @@ pub fn pinned(fingerprint: Option<&str>) -> Result<Option<String>> {
     }
 }
 
-/// SHA-256 of a certificate in DER, as `AB:CD:…`.
+/// Returns the SHA-256 fingerprint of a DER certificate, as `AB:CD:…`.
 pub fn fingerprint(certificate: &[u8]) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, certificate);
     hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
 }
 
-/// Decides on the certificate of one connection.
+/// Verifies the server certificate of one connection.
 #[derive(Debug)]
 struct Judge {
     provider: Arc<CryptoProvider>,
     pinned: Option<String>,
-    /// The fingerprint of what it has refused.
+    /// The fingerprint of the rejected certificate.
     refused: Mutex<Option<String>>,
 }
 

@@ -1,4 +1,4 @@
-//! An export of NFS version 3 (RFC 1813).
+//! Storage on an NFS version 3 export (RFC 1813).
 
 mod line;
 mod wire;
@@ -31,7 +31,8 @@ pub(crate) struct Nfs {
 }
 
 impl Nfs {
-    /// Connects to a service of the server, at the port that was named or else that its port mapper names.
+    /// Connects to an RPC service at the configured port, or else at the port that the server's
+    /// port mapper reports.
     async fn service(&self, named: Option<u16>, program: u32, version: u32) -> Result<Wire> {
         if let Some(port) = named {
             return Wire::connect(&self.host, port).await;

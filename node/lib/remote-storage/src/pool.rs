@@ -1,13 +1,13 @@
-//! Connections that wait for their next call.
+//! A pool of idle connections.
 
 use parking_lot::Mutex;
 
 use crate::{Fault, Result};
 
-/// Most that are kept.
 const IDLE: usize = 8;
 
-/// A connection is out of the pool while it is used, so one whose call was given up is never used again.
+/// A connection is removed from the pool while in use, so a connection whose call was cancelled is
+/// never reused.
 pub(crate) struct Pool<C>(Mutex<Vec<C>>);
 
 impl<C> Pool<C> {
@@ -19,11 +19,11 @@ impl<C> Pool<C> {
         self.0.lock().pop()
     }
 
-    /// Keeps a connection if what came of its call shows that it is sound.
+    /// Returns a connection to the pool if the result of its call shows that it is healthy.
     pub(crate) fn after<T>(&self, connection: C, done: Result<T>) -> Result<T> {
         let mut idle = self.0.lock();
         match done.as_ref().map_err(|error| &error.fault) {
-            // the others have ended with it
+            // The other connections are presumed to be broken too.
             Err(Fault::Away) => idle.clear(),
             Ok(_) | Err(Fault::NotFound) if idle.len() < IDLE => idle.push(connection),
             _ => {}

@@ -1,4 +1,4 @@
-//! A bucket of storage that speaks S3.
+//! Storage in an S3-compatible bucket.
 
 use std::time::Duration;
 
@@ -13,11 +13,10 @@ use crate::{
     names,
 };
 
-/// How long a signature holds.
 const VALID: Duration = Duration::from_secs(3600);
-/// Largest page of a listing, and largest complaint.
+/// The maximum size of a listing page or an error response.
 const MAX_PAGE: usize = 8 << 20;
-/// How long to wait before asking a busy server again.
+/// The delays before retrying a request to a busy server.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 
 pub(crate) struct S3 {
@@ -27,7 +26,8 @@ pub(crate) struct S3 {
     root: String,
 }
 
-/// The text of an element of a complaint. The rest is not shown: it repeats the request with its signature.
+/// Returns the text of an element in an error response. The rest of the response is never shown,
+/// because it echoes the request and its signature.
 fn element<'a>(body: &'a str, name: &str) -> Option<&'a str> {
     let text = body.split_once(&format!("<{name}>"))?.1.split_once('<')?.0;
     Some(&text[..text.floor_char_boundary(200)])
@@ -39,10 +39,10 @@ fn complaint(subject: &str, answer: &Response<Bytes>) -> Error {
     let fault = match (answer.status().as_u16(), code) {
         (507, _) => Fault::Full,
         _ if code.contains("Quota") || code.contains("StorageFull") => Fault::Full,
-        // MinIO, when its disk fills up under it
+        // MinIO responds this way when its disk fills up.
         (500, _) if body.contains("no space left on device") => Fault::Full,
         (404, "NoSuchKey") => Fault::NotFound,
-        // a bucket that is gone, or a proxy that has nothing behind it, says nothing about the file
+        // A missing bucket, or a proxy without a backend, does not mean that the file is missing.
         (404 | 408 | 429 | 500..=599, _) | (_, "RequestTimeout" | "BadDigest") => Fault::Away,
         (401 | 403, _) => Fault::Refused,
         (300..=400, _) => Fault::Invalid,
@@ -114,7 +114,7 @@ impl Place for S3 {
                 self.ask((Method::GET, url.as_str()), None, (Bytes::new(), MAX_PAGE)).await?;
             if answer.status() != StatusCode::OK {
                 let error = complaint(&format!("{folder}/"), &answer);
-                // callers take a folder that is not found for an empty one
+                // Callers treat a folder that is not found as empty.
                 let is_there = token.is_some() || folder.is_empty();
                 return Err(match error.fault {
                     Fault::NotFound if is_there => Fault::Failed.of(error.what),
@@ -160,7 +160,7 @@ impl Place for S3 {
         let answer = self.ask((Method::GET, url.as_str()), Some(range), sizes).await?;
         let from = match answer.status() {
             StatusCode::PARTIAL_CONTENT => 0,
-            // the whole file
+            // The server ignored the range and sent the whole file.
             StatusCode::OK => offset.min(answer.body().len() as u64) as usize,
             StatusCode::RANGE_NOT_SATISFIABLE => return Ok(Bytes::new()),
             _ => return Err(complaint(path, &answer)),
@@ -171,7 +171,8 @@ impl Place for S3 {
     }
 
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
-        // the server refuses what was changed on the way; buckets with locks insist on it
+        // Content-MD5 lets the server reject corrupted uploads, and buckets with Object Lock
+        // require it.
         let (field, sum) = ("content-md5", STANDARD.encode(Md5::digest(&content)));
         let name = self.name(path);
         let mut action = self.bucket.put_object(Some(&self.key), &name);
@@ -199,7 +200,7 @@ mod tests {
 
     use super::*;
 
-    /// What comes of listing a folder at a server that gives these answers.
+    /// Lists a folder on a mock server that sends the given responses.
     async fn listed(folder: &str, answers: Vec<(u16, String)>) -> Result<usize> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
@@ -229,7 +230,7 @@ mod tests {
             ("a", vec![first(), none()]),
             ("", vec![none()]),
             ("a", vec![page("a/1", "<IsTruncated>true</IsTruncated>")]),
-            // encoded, and it does not say so
+            // The key is URL-encoded, but the response does not declare the encoding.
             ("a", vec![page("a%2F1", "")]),
         ] {
             assert_eq!(listed(folder, answers).await.unwrap_err().fault, Fault::Failed);

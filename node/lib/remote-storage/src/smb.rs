@@ -1,4 +1,4 @@
-//! A share of SMB 2 or 3.
+//! Storage on an SMB 2 or 3 share.
 
 use std::time::UNIX_EPOCH;
 
@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names, net, pool::Pool};
 
-/// Statuses (MS-ERREF §2.3.1) that the library has no kind for.
+/// NTSTATUS codes (MS-ERREF §2.3.1) for which the library has no error kind.
 const QUOTA_EXCEEDED: u32 = 0xC000_0044;
 const DISK_QUOTA_EXCEEDED: u32 = 0xC000_0802;
 const WRITE_PROTECTED: u32 = 0xC000_00A2;
@@ -61,13 +61,13 @@ impl Smb {
             password: self.password.to_string(),
             domain: domain.to_owned(),
             compression: false,
-            // the password goes to the server that was named, and to no other
+            // DFS is disabled so that the password is used only with the configured server.
             dfs_enabled: false,
             ..ClientConfig::default()
         };
         let mut client = SmbClient::connect(config).await.map_err(|e| judge("signing on", &e))?;
         let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
-            // not "not found": that would be said of the file
+            // `NotFound` is avoided because callers would take it to refer to the file.
             ErrorKind::NotFound => Fault::Away.of("the server has no such share"),
             ErrorKind::AccessDenied => Fault::Refused.of(
                 "the share is closed to this user, or demands an encryption that was not agreed on",
@@ -94,7 +94,8 @@ impl Line {
         let mut at = String::new();
         for name in folder.split('/') {
             at = names::join(&at, name);
-            // looked at first: above the place, the user may have no right to make anything
+            // Existence is checked first, because the user may not be allowed to create directories
+            // above the storage root.
             if self.client.stat(&mut self.tree, &at).await.is_err()
                 && let Err(error) = self.client.create_directory(&self.tree, &at).await
                 && error.kind() != ErrorKind::AlreadyExists
@@ -120,7 +121,7 @@ impl Line {
         if written.is_ok() {
             written = file.flush_checkpoint().await.map(drop);
         }
-        // closed in any case, or it could not be removed
+        // The file is always closed, because an open file cannot be deleted.
         let closed = if written.is_ok() { file.finish().await } else { file.abort().await };
         let mut done = written.and(closed).map(drop);
         if done.is_ok() {
@@ -131,7 +132,8 @@ impl Line {
             let _ = self.client.delete_file(&self.tree, &temporary).await;
             return done;
         }
-        // SMB cannot flush a folder; flushing the file under its new name takes the journal along
+        // SMB cannot flush a directory. Flushing the file under its new name also commits the file
+        // system's journal.
         let (file, _) = self.tree.open_file_readwrite(self.client.connection_mut(), path).await?;
         let flushed = self.client.flush_file(&self.tree, file).await;
         flushed.and(self.tree.close_handle(self.client.connection_mut(), file).await)

@@ -1,7 +1,8 @@
-//! What clients send and get, as values: no IO, no clock.
+//! Parses DAV requests and serialises responses. This module performs no I/O and reads no clock.
 //!
-//! A request has a [`Path`], [`Headers`] and a body, which one of [`Propfind`], [`Proppatch`], [`Mkcol`], [`Report`] and [`Posted`]
-//! parses. The answer is a [`Multistatus`], or the body that [`Refused::body`] makes.
+//! A request has a [`DavPath`], [`DavHeaders`] and a body, which is parsed by [`Propfind`],
+//! [`Proppatch`], [`Mkcol`], [`Report`] or [`SharingRequest`]. The response is a [`Multistatus`],
+//! or the error body from [`RequestError::body`].
 
 mod conditions;
 mod data;

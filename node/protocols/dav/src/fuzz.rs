@@ -1,8 +1,8 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Fuzzing entry points. Each one panics if an invariant is violated.
 
 use crate::codec::{Element, Headers, Mkcol, Path, Posted, Propfind, Proppatch, Refused, Report};
 
-/// Takes any bytes as a document. What is read can be written, and is then read as the same.
+/// Parses arbitrary bytes as XML, and checks that a parsed document round-trips.
 pub fn xml(body: &[u8]) {
     if let Ok(element) = Element::read(body) {
         let text = element.to_xml();
@@ -10,40 +10,40 @@ pub fn xml(body: &[u8]) {
     }
 }
 
-/// Takes any bytes as the body of a PROPFIND.
+/// Parses arbitrary bytes as a PROPFIND body.
 pub fn propfind(body: &[u8]) {
     refusal(Propfind::parse(body));
 }
 
-/// Takes any bytes as the body of a PROPPATCH.
+/// Parses arbitrary bytes as a PROPPATCH body.
 pub fn proppatch(body: &[u8]) {
     refusal(Proppatch::parse(body));
 }
 
-/// Takes any bytes as the body of MKCOL and MKCALENDAR.
+/// Parses arbitrary bytes as a MKCOL and a MKCALENDAR body.
 pub fn mkcol(body: &[u8]) {
     refusal(Mkcol::parse(body, false));
     refusal(Mkcol::parse(body, true));
 }
 
-/// Takes any bytes as the body of a REPORT.
+/// Parses arbitrary bytes as a REPORT body.
 pub fn report(body: &[u8]) {
     refusal(Report::parse(body));
 }
 
-/// Takes any bytes as the body of a POST.
+/// Parses arbitrary bytes as the body of a sharing POST.
 pub fn posted(body: &[u8]) {
     refusal(Posted::parse(body));
 }
 
-/// Takes any bytes as an address. What is read can be written, and is then read as the same.
+/// Parses arbitrary bytes as an href, and checks that a parsed path round-trips.
 pub fn path(href: &[u8]) {
     if let Ok(path) = Path::parse(&String::from_utf8_lossy(href)) {
         assert_eq!(Path::parse(&path.to_string()), Ok(path));
     }
 }
 
-/// Takes any bytes as each of the headers.
+/// Parses arbitrary bytes as the value of each header.
 pub fn headers(value: &[u8]) {
     for name in ["if", "if-match", "if-none-match", "depth", "prefer", "timeout"] {
         if let Ok(headers) = Headers::read([(name, value)]) {
@@ -53,7 +53,7 @@ pub fn headers(value: &[u8]) {
     }
 }
 
-/// Each refusal has a body that says why.
+/// Checks that an error has a body that states the reason.
 fn refusal<T>(parsed: Result<T, Refused>) {
     if let Err(refused) = parsed {
         let (kind, body) = refused.body();
@@ -66,7 +66,7 @@ fn refusal<T>(parsed: Result<T, Refused>) {
     }
 }
 
-/// Requests to begin with.
+/// Returns the seed corpus.
 pub fn seeds() -> Vec<&'static str> {
     crate::codec::samples::all()
 }
@@ -129,11 +129,11 @@ mod tests {
             understood += usize::from(Report::parse(body.as_bytes()).is_ok());
             try_all(body.as_bytes());
         }
-        // some changes do no harm, others do
+        // Some mutations leave the report valid, and others do not.
         assert!((500..2_500).contains(&understood), "{understood}");
     }
 
-    /// Puts something else, or nothing, in the place of something in there, or takes an attribute away.
+    /// Replaces or removes a random descendant node, or removes an attribute.
     fn change(element: &mut Element, other: Node, random: &mut StdRng) {
         let place = random.random_range(0..element.nodes.len().max(1));
         match element.nodes.get_mut(place) {

@@ -1,6 +1,7 @@
-//! CalDAV and CardDAV: calendars, tasks and contacts of phones and mail programs.
+//! The CalDAV and CardDAV server for calendars, tasks and contacts.
 //!
-//! [`codec`] turns bodies, headers and paths into values, and answers into XML; [`router`] answers over the mailbox store.
+//! [`codec`] parses request bodies, headers and paths, and writes XML responses. [`router`] serves
+//! requests from the mailbox store.
 #![forbid(unsafe_code)]
 
 pub mod codec;

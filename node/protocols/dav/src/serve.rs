@@ -1,6 +1,7 @@
-//! Answers over the mailbox store: who may do what, and what it leads to.
+//! Serves DAV requests from the mailbox store, and enforces access control.
 //!
-//! The listener and the sign-on are somebody else's. What comes here carries an [`Identity`], or is asked for one.
+//! The listener and authentication are outside this crate. A request either carries an [`Identity`]
+//! or receives an authentication challenge.
 
 mod busy;
 mod collections;
@@ -36,19 +37,19 @@ use crate::codec::{Headers, MAX_BODY, Path};
 use fault::Fault;
 use viewer::Viewer;
 
-/// Longest time until an answer starts.
+/// The maximum time until a response starts.
 const ANSWER: Duration = Duration::from_secs(120);
-/// What clients can expect (RFC 4791 §5.1, 6352 §6.1, 6638 §2). DAVx5 looks for a principal by it.
+/// The value of the `DAV` header (RFC 4791 §5.1, RFC 6352 §6.1, RFC 6638 §2). DAVx5 relies on it
+/// during principal discovery.
 const CLASSES: &str = "1, 3, access-control, calendar-access, calendar-auto-schedule, \
                        addressbook, extended-mkcol, calendarserver-sharing";
 const METHODS: &str = "OPTIONS, GET, HEAD, PUT, DELETE, POST, COPY, MOVE, PROPFIND, PROPPATCH, \
                        MKCOL, MKCALENDAR, REPORT";
 
-/// What is needed of the rest of the node.
+/// The dependencies of the DAV server.
 pub struct Context {
-    /// Calendars and address books, and with them the directory and the stores.
+    /// The calendar service, which also provides the directory and the stores.
     pub planner: Arc<Planner>,
-    /// What all requests have in common.
     pub shared: Shared,
 }
 
@@ -60,26 +61,27 @@ impl Deref for Context {
     }
 }
 
-/// What is remembered from one request to the next.
+/// The state that all requests share.
 #[derive(Default)]
 pub struct Shared {
     seen: mounts::Seen,
     downloads: published::Downloads,
 }
 
-/// A request, taken apart.
+/// A parsed request.
 struct Call {
     viewer: Viewer,
     path: Path,
-    /// What was asked for, where that is outside `/dav/`.
+    /// The URI that the client requested, if it is outside `/dav/`.
     asked: Option<Uri>,
     headers: Headers,
-    /// Type of the body.
+    /// The media type of the body.
     kind: String,
     body: Bytes,
 }
 
-/// Everything below `/dav/`, and what leads there. Whoever sends a request here from another path puts that [`Uri`] into its extensions.
+/// Returns the router for `/dav/` and the well-known URIs. A caller that forwards a request from
+/// another path must put the original [`Uri`] into the request's extensions.
 pub fn router(context: Arc<Context>) -> Router {
     Router::new()
         .route("/.well-known/caldav", any(found))
@@ -90,7 +92,7 @@ pub fn router(context: Arc<Context>) -> Router {
         .with_state(context)
 }
 
-/// Also without a password: some programs give up otherwise.
+/// Redirects without authentication, because some clients otherwise abandon discovery.
 async fn found() -> Response {
     (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, "/dav/")]).into_response()
 }
@@ -145,7 +147,8 @@ impl Context {
             _ => MAX_BODY,
         };
         let path = path_of(&parts.uri)?;
-        // the homes of others do not exist: what they share is in one's own
+        // Other users' homes are reported as missing. Shared folders appear in the viewer's own
+        // home.
         if path.owner().is_some_and(|owner| owner != identity.account.id.0) {
             return Err(Fault::Status(404));
         }
@@ -172,7 +175,8 @@ impl Context {
     }
 }
 
-/// The whole body. One that is too large is refused before it came, where the client says so.
+/// Reads the whole body. If `Content-Length` exceeds the limit, the request is rejected before the
+/// body is read.
 async fn read(headers: &HeaderMap, body: Body, limit: usize) -> Result<Bytes, Fault> {
     let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
     if length.and_then(|length| length.parse::<usize>().ok()).is_some_and(|length| length > limit) {
@@ -181,7 +185,7 @@ async fn read(headers: &HeaderMap, body: Body, limit: usize) -> Result<Bytes, Fa
     to_bytes(body, limit).await.map_err(|_| Fault::TooLarge)
 }
 
-/// A 207.
+/// Builds a 207 Multi-Status response.
 fn multistatus(body: Vec<u8>) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
     (StatusCode::MULTI_STATUS, kind, body).into_response()

@@ -1,7 +1,9 @@
-//! Serves the pages and the API of a node of temporary folders at a port of this machine, for work on the pages and
-//! for the browser tests, with a made-up cluster of three nodes: `cargo run -p posthouse-http --example serve -- 4040`. Administrator `admin`, password as printed.
+//! Serves the web UI and the API of a temporary node on a local port, with a fake three-node
+//! cluster. It is used for web UI development and for the browser tests: `cargo run -p
+//! posthouse-http --example serve -- 4040`. The administrator is `admin`, and the password is
+//! printed at start-up.
 
-#![allow(clippy::unwrap_used)] // a tool for developers
+#![allow(clippy::unwrap_used)] // This is a development tool.
 
 #[path = "../tests/it"]
 mod it {

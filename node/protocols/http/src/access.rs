@@ -1,4 +1,5 @@
-//! Who asks, and whether they may: the only place where rights are enforced.
+//! Authentication and authorisation of API requests. This is the only place where rights are
+//! enforced.
 
 use std::sync::Arc;
 
@@ -17,31 +18,34 @@ use zeroize::Zeroizing;
 
 use crate::{Context, Peer, Problem, api, headers};
 
-/// The cookie of a web session. The prefix makes browsers insist on Secure, Path=/ and no Domain.
+/// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
+/// and no `Domain`.
 pub(crate) const COOKIE: &str = "__Host-posthouse";
 
-/// What a caller needs for an operation.
+/// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
-    /// Nothing: strangers may ask.
+    /// No authentication is required.
     Nobody,
-    /// To be signed on; the operation shows or changes only what is the caller's own.
+    /// The caller must be signed in. The operation reads or changes only the caller's own data.
     SignedOn,
-    /// To see accounts: own-domain administrators (theirs), read-only and full ones (all).
+    /// Read access to accounts: domain administrators (their own domain), read-only and full
+    /// administrators (all domains).
     SeeAccounts,
-    /// To change accounts: own-domain administrators (theirs) and full ones (all).
+    /// Write access to accounts: domain administrators (their own domain) and full administrators
+    /// (all domains).
     ChangeAccounts,
-    /// To read everything: read-only and full administrators.
+    /// Read access to everything: read-only and full administrators.
     Read,
-    /// To change everything: full administrators.
+    /// Write access to everything: full administrators.
     Full,
-    /// To search the archive: users who were given that by name, whatever else they may do.
+    /// Archive search: only users who were granted it explicitly, regardless of their other rights.
     SearchArchive,
 }
 
 impl Need {
-    /// Whether these rights are enough.
+    /// Returns whether `rights` include this permission.
     pub fn is_met_by(self, rights: Rights) -> bool {
         match self {
             Self::Nobody | Self::SignedOn => true,
@@ -54,20 +58,21 @@ impl Need {
     }
 }
 
-/// Who asks.
+/// The authenticated originator of a request.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    /// Who goes into the audit log.
+    /// The actor that the audit log records.
     pub actor: Actor,
     /// Effective rights.
     pub rights: Rights,
-    /// The account; `None` for the command line of this machine.
+    /// The caller's account, or `None` for the local command line.
     pub account: Option<Arc<Account>>,
-    /// By which mechanism.
+    /// The name of the authentication mechanism.
     pub mechanism: String,
-    /// Whether it was an application password: it is kept in some device, and administers and changes nothing.
+    /// Whether the caller used an app password. Because it is stored on a device, it can neither
+    /// administer nor change anything.
     pub(crate) reads_only: bool,
-    /// Whose computer the session is at.
+    /// Whether the session is on a private or a public computer.
     pub(crate) computer: Computer,
 }
 
@@ -94,7 +99,7 @@ impl Caller {
         }
     }
 
-    /// Whose session the request's cookie names.
+    /// Returns the owner of the session that the request's cookie identifies.
     pub(crate) fn by_cookie(context: &Context, peer: &Peer, headers: &HeaderMap) -> Option<Self> {
         let token = session_token(headers)?;
         let identity = context.auth.session(token, peer.address())?;
@@ -104,7 +109,7 @@ impl Caller {
         })
     }
 
-    /// Refuses who has not what an operation needs.
+    /// Fails unless the caller has the permission `need`.
     pub fn check(&self, need: Need) -> Result<(), Problem> {
         if need.is_met_by(self.rights) {
             return Ok(());
@@ -113,7 +118,8 @@ impl Caller {
         Err(Problem::forbidden("you do not have the right to do this"))
     }
 
-    /// The only domain that the caller may see, or `None` for all.
+    /// Returns the domain to which the caller is restricted, or `None` if the caller can see all
+    /// domains.
     pub(crate) fn only_domain(&self) -> Option<DomainId> {
         match (self.rights, &self.account) {
             (Rights::OwnDomain, Some(account)) => Some(account.domain),
@@ -121,13 +127,13 @@ impl Caller {
         }
     }
 
-    /// Whether accounts of this domain exist for the caller.
+    /// Returns whether the accounts of `domain` are visible to the caller.
     pub(crate) fn sees(&self, domain: DomainId) -> bool {
         self.only_domain().is_none_or(|own| own == domain)
     }
 
-    /// Refuses an own-domain administrator to touch an account that has more rights than he has, by itself or by
-    /// its groups. `effective` are the account's effective rights.
+    /// Prevents a domain administrator from modifying an account that has higher rights, directly
+    /// or through its groups. `effective` holds the account's effective rights.
     pub(crate) fn may_change(&self, account: &Account, effective: Rights) -> Result<(), Problem> {
         let own = match &account.kind {
             Kind::User(user) => user.rights,
@@ -137,7 +143,7 @@ impl Caller {
         self.may_grant(own.max(effective))
     }
 
-    /// Refuses to hand out more than the caller has.
+    /// Fails if `rights` exceed the caller's own.
     pub(crate) fn may_grant(&self, rights: Rights) -> Result<(), Problem> {
         if rights > self.rights {
             return Err(Problem::forbidden(
@@ -164,7 +170,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Peer {
     }
 }
 
-/// Lets a request through to its operation, or not. What is not in the table is refused.
+/// Authenticates and authorises a request before its handler runs. An operation that is not in the
+/// table is rejected.
 pub(crate) async fn enforce(
     State(context): State<Arc<Context>>,
     request: Request,
@@ -185,7 +192,8 @@ pub(crate) async fn enforce(
     }
 }
 
-/// Who stands in the trail for what a request moves or deletes. Without an account only the command line gets that far.
+/// Returns the actor that the mailbox audit log records for whatever the request moves or deletes.
+/// Only the command line can move or delete without an account.
 pub(crate) fn actor(
     context: &Context,
     account: Option<&Account>,
@@ -215,7 +223,8 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
             "there is no such operation",
         )
     })?;
-    // before a password is looked at: browsers repeat those of Basic for whoever makes them ask
+    // Check the origin before any password, because browsers resend Basic credentials on requests
+    // that other sites trigger.
     if credentials(request, "bearer").is_none() {
         headers::check_same_origin(&request.method, &request.uri, &request.headers)?;
     }
@@ -230,7 +239,7 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
     let caller = caller.ok_or_else(Problem::not_signed_on)?;
     match (need, &caller.account) {
         (Need::SearchArchive, Some(_)) => drop(api::searcher(context, &caller, None)?),
-        // the command line names a user, whom the operation looks at
+        // The command line names a user, whose right the handler checks.
         (Need::SearchArchive, None) => {}
         _ => caller.check(need)?,
     }
@@ -241,7 +250,7 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
     if path.is_some_and(|path| api::changes_settings(&request.method, path)) {
         api::check_writable(context)?;
     }
-    // pages read by themselves; what changes something is asked for by people
+    // The web UI sends read requests in the background, so only changes count as user activity.
     if !request.method.is_safe()
         && let (Some(token), Some(peer)) =
             (session_token(&request.headers), request.extensions.get::<Peer>())
@@ -251,9 +260,10 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
     Ok(Some(caller))
 }
 
-/// Who sent a request: by cookie, by the token of this machine's command line, or by a name and password of its own (Basic, RFC 7617).
-/// A wrong token or password is an error, a missing or ended session is nobody. Nobody is ever asked for Basic: browsers would
-/// ask their users, and send it along with whatever other pages make them request.
+/// Authenticates a request by its session cookie, the local command-line token or Basic credentials
+/// (RFC 7617). A wrong token or password is an error, while a missing or expired session yields
+/// `None`. The API never sends a Basic challenge, because browsers would prompt the user and then
+/// attach the credentials to cross-site requests.
 pub(crate) async fn authenticate(
     context: &Context,
     request: &Parts,
@@ -272,11 +282,11 @@ pub(crate) async fn authenticate(
     Ok(Caller::by_cookie(context, &peer, &request.headers))
 }
 
-/// Name and password of this one request. No session comes of it.
+/// Verifies the Basic credentials of a single request. No session is created.
 async fn basic(context: &Context, peer: &Peer, token: &str) -> Result<Caller, Problem> {
     let refused = |reason| api::refused(&reason);
     let mut exchange = context.auth.start("Basic", peer.origin()).map_err(refused)?;
-    // what is no base64 is refused and recorded like every other wrong message
+    // Invalid Base64 is rejected and recorded like any other malformed message.
     let message = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
     match exchange.step(&message).await {
         Step::Done { identity, .. } => {
@@ -290,14 +300,14 @@ async fn basic(context: &Context, peer: &Peer, token: &str) -> Result<Caller, Pr
     }
 }
 
-/// What a request brings in `Authorization` for a scheme, which is written in small letters here.
+/// Returns the credentials in the `Authorization` header if it uses `scheme`, ignoring case.
 fn credentials<'a>(request: &'a Parts, scheme: &str) -> Option<&'a str> {
     let value = request.headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (name, token) = value.split_once(' ')?;
     name.eq_ignore_ascii_case(scheme).then(|| token.trim())
 }
 
-/// The session token of the request's cookie.
+/// Returns the session token from the request's cookie.
 pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
     headers
         .get_all(header::COOKIE)

@@ -1,4 +1,5 @@
-//! The admin API: one table of operations; routes, rights and the OpenAPI document come from it.
+//! The admin API. The routes, the access checks and the OpenAPI document are all derived from one
+//! table of operations.
 
 mod above;
 mod accounts;
@@ -94,7 +95,7 @@ pub use tls::{
     Ordering,
 };
 
-/// Where the API lives.
+/// The path prefix of the API.
 pub const API_PREFIX: &str = "/api/v1";
 
 /// One operation of the API.
@@ -104,12 +105,12 @@ pub struct Operation {
     pub method: &'static str,
     /// Path below [`API_PREFIX`], with `{parameters}`.
     pub path: &'static str,
-    /// What a caller needs.
+    /// The permission that the caller must have.
     pub need: Need,
 }
 
-/// A handler without its type. Without it, axum's service stack is compiled once for each of
-/// several hundred operations, which takes minutes.
+/// A type-erased handler. Without it, axum's service stack is compiled once for each of several
+/// hundred operations, which takes minutes.
 #[derive(Clone, Copy)]
 struct Erased(fn(Request, Arc<Context>) -> BoxFuture<'static, Response>);
 
@@ -472,8 +473,9 @@ static NEEDS: LazyLock<HashMap<(&'static str, &'static str), Need>> = LazyLock::
         .collect()
 });
 
-/// Changes that do not change settings, or that mend a lost majority: they work on a node that is cut off from it.
-/// All others are refused there at once, with the reason.
+/// Write operations that do not change settings, or that restore a lost quorum. They work on a node
+/// that is cut off from the quorum, which rejects all other writes immediately and gives the
+/// reason.
 const WITHOUT_MAJORITY: &[(&str, &str)] = &[
     ("POST", "/sources/preview"),
     ("POST", "/users/import/text"),
@@ -494,27 +496,29 @@ const WITHOUT_MAJORITY: &[(&str, &str)] = &[
     ("POST", "/session/activity"),
 ];
 
-/// Whether an operation changes settings.
+/// Returns whether an operation changes settings.
 pub(crate) fn changes_settings(method: &Method, matched_path: &str) -> bool {
     let path = matched_path.strip_prefix(API_PREFIX).unwrap_or_default();
     !method.is_safe() && !WITHOUT_MAJORITY.contains(&(method.as_str(), path))
 }
 
-/// What an operation needs; `None` if there is none of that method and path.
+/// Returns the permission that an operation requires, or `None` if no operation has this method and
+/// path.
 pub(crate) fn need(method: &Method, matched_path: &str) -> Option<Need> {
     let path = matched_path.strip_prefix(API_PREFIX)?;
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
     NEEDS.iter().find(|((m, p), _)| *m == method && *p == path).map(|(_, need)| *need)
 }
 
-/// The routes, each behind [`access::enforce`].
+/// Builds the API routes, each guarded by [`access::enforce`].
 pub(crate) fn router(context: Arc<Context>) -> Router {
     let routes =
         routes().route_layer(middleware::from_fn_with_state(context.clone(), access::enforce));
     Router::new().nest(API_PREFIX, routes).with_state(context)
 }
 
-/// The OpenAPI document, as JSON. Every operation names what it needs (`x-need`) and how errors look.
+/// Returns the OpenAPI document as JSON. Every operation states its required permission (`x-need`)
+/// and its error format.
 pub fn openapi() -> String {
     let mut document = serde_json::to_value(Document::openapi()).unwrap_or_default();
     let problem = json!({

@@ -1,4 +1,4 @@
-//! The pages: static files built into the program, and what surrounds every router.
+//! Serves the embedded files of the web UI, and adds the middleware that wraps every router.
 
 use std::{
     borrow::Cow,
@@ -39,13 +39,13 @@ use crate::{
 /// Largest request body in bytes.
 pub const MAX_BODY: usize = 1 << 20;
 
-/// Longest time until an answer starts.
+/// The maximum time until a response starts.
 const ANSWER: Duration = Duration::from_secs(120);
 
-/// Longest silence within a request body.
+/// The maximum time between two reads of a request body.
 const BODY_SILENCE: Duration = Duration::from_secs(20);
 
-// Which of these it is, the build script finds out.
+// The build script determines which of these applies.
 #[cfg(pages = "checkout")]
 #[derive(Embed)]
 #[folder = "../../web/dist"]
@@ -53,37 +53,38 @@ struct Files;
 #[cfg(not(pages = "checkout"))]
 include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
-/// Whether the program has its pages. If not, there is one that says how to get them.
+/// Whether the web UI is embedded in the binary. If not, a placeholder page explains how to get it.
 pub const HAS_PAGES: bool = cfg!(not(pages = "missing"));
 
-/// What the page has in place of the nonce; replaced in every answer.
+/// The placeholder for the CSP nonce in a page. It is replaced in every response.
 const NONCE: &str = "posthouse-nonce";
 
-/// What a page has in place of [`Start`].
+/// The placeholder for [`BootstrapData`] in a page.
 const START: &str = "posthouse-start";
 
 static ADMINISTRATION: LazyLock<String> = LazyLock::new(|| {
     text_of("index.html").unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned())
 });
 
-// A program without its pages has only the one that says how to get them.
+// A binary without the web UI has only the placeholder page.
 static WEBMAIL: LazyLock<String> =
     LazyLock::new(|| text_of("mail.html").unwrap_or_else(|| ADMINISTRATION.clone()));
 
-/// Files as gzip has made them, by name: each is packed once.
+/// Compressed files by name, so that each file is compressed only once.
 static PACKED: LazyLock<Mutex<HashMap<String, Bytes>>> = LazyLock::new(Mutex::default);
 
 fn text_of(name: &str) -> Option<String> {
     String::from_utf8(Files::get(name)?.data.into_owned()).ok()
 }
 
-/// Puts the pages of the set-up, the security headers and the limits around an API. Paths that the API does not know are
-/// files, or else the start page, which finds its way by itself.
+/// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
+/// not know serves a static file, or else the start page, which routes on the client.
 pub fn pages(api: Router) -> Router {
     around(api, None)
 }
 
-/// As [`pages`]; with a context the node is set up, and has both programs.
+/// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
+/// console and webmail.
 pub(crate) fn around(api: Router, context: Option<Arc<Context>>) -> Router {
     let compress =
         DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
@@ -133,7 +134,7 @@ async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
     }
 }
 
-/// The program that lives at a path, or the way there.
+/// Serves the admin console or webmail, depending on the path, or redirects to the right one.
 fn placed(context: &Context, request: &Parts) -> Response {
     let Parts { uri, headers: sent, extensions, .. } = request;
     let host = headers::host(uri, sent);
@@ -143,7 +144,7 @@ fn placed(context: &Context, request: &Parts) -> Response {
         Place::Webmail => &WEBMAIL,
         Place::Moved(place) => {
             let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-            // not for ever: an update can be taken back
+            // The redirect is temporary, because an update can be reverted.
             return (StatusCode::FOUND, [(header::LOCATION, place + &query)]).into_response();
         }
     };
@@ -152,7 +153,8 @@ fn placed(context: &Context, request: &Parts) -> Response {
     page(text, Some(Start::of(context, caller.as_ref(), &peer, host.as_deref())))
 }
 
-/// Whether only programs ask for such a path: a page would be a wrong answer to them.
+/// Returns whether a path belongs to a client protocol, for which an HTML page would be the wrong
+/// response.
 fn is_for_programs(name: &str) -> bool {
     let first = name.split('/').next().unwrap_or_default().to_ascii_lowercase();
     [".well-known", "autodiscover", "microsoft-server-activesync", "ews", "jmap"]
@@ -167,23 +169,24 @@ fn page(text: &str, start: Option<Start>) -> Response {
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     let headers = [(header::CONTENT_TYPE, kind), (header::CONTENT_SECURITY_POLICY, policy)];
     let start = escaped(&serde_json::to_string(&start).unwrap_or_default());
-    // the nonce first: it goes into nothing that people have written
+    // Replace the nonce first, so that it is never inserted into user-supplied text.
     (headers, text.replace(NONCE, &nonce).replacen(START, &start, 1)).into_response()
 }
 
-/// As the value of an attribute.
+/// Escapes text for use as an HTML attribute value.
 fn escaped(text: &str) -> String {
     let special = [('&', "&amp;"), ('"', "&quot;"), ('\'', "&#39;"), ('<', "&lt;"), ('>', "&gt;")];
     special.into_iter().fold(text.to_owned(), |text, (one, written)| text.replace(one, written))
 }
 
-/// Names under `assets/` hold a hash of the content, so they may be kept for ever.
+/// Serves a static file. Names under `assets/` contain a content hash, so those files can be cached
+/// indefinitely.
 async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", STANDARD.encode(file.metadata.sha256_hash()));
     let keep = if name.starts_with("assets/") {
         "public, max-age=31536000, immutable"
     } else if name == "sw.js" || name.contains("manifest") {
-        // browsers must hear of an update at once
+        // Browsers must notice an update immediately.
         "no-cache"
     } else {
         "public, max-age=3600"
@@ -211,7 +214,8 @@ async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response 
     (fixed, kind, file.data).into_response()
 }
 
-/// As browsers say it. Who gives weights is served by the layer that reads them.
+/// Returns whether `Accept-Encoding` lists plain `gzip`, as browsers send it. The compression layer
+/// handles headers with q-values.
 fn takes_gzip(request: &HeaderMap) -> bool {
     let taken = request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
     taken.is_some_and(|taken| taken.split(',').any(|one| one.trim() == "gzip"))

@@ -1,4 +1,4 @@
-//! What the listener needs from the rest of the node.
+//! The interfaces through which the HTTP listener uses the rest of the node.
 
 mod backups;
 mod cluster;
@@ -35,11 +35,10 @@ pub use updates::{
 
 use crate::LocalToken;
 
-/// What the listener needs from the rest of the node; made once at start-up.
+/// The services that the HTTP listener uses. It is created once at start-up.
 pub struct Context {
-    /// Who is in the domain.
+    /// Accounts, domains and settings.
     pub directory: Directory,
-    /// Sign-on.
     pub auth: Authenticator,
     /// Mailboxes and spool.
     pub stores: Stores,
@@ -49,44 +48,43 @@ pub struct Context {
     pub env: Environment,
     /// Host name of this node, as clients know it.
     pub host: String,
-    /// Version of the program.
+    /// The server version.
     pub version: String,
-    /// Folder whose free space the status shows.
+    /// The directory whose free space the status reports.
     pub data_folder: PathBuf,
     /// When the node started.
     pub started: Timestamp,
-    /// Lets the command line of this machine in.
+    /// Authenticates the local command line.
     pub token: LocalToken,
-    /// Reading of external directories.
+    /// Synchronises external directories.
     pub sources: Arc<dyn SourceControl>,
     /// Nodes, stores, invites, moves.
     pub cluster: Arc<dyn ClusterControl>,
-    /// Updates of appliances.
+    /// Appliance updates.
     pub updates: Arc<dyn UpdateControl>,
-    /// Backups.
     pub backups: Backups,
     /// The mail service.
     pub mail: Arc<dyn MailControl>,
-    /// State of all groups of this node.
+    /// Returns the status of all Raft groups on this node.
     pub groups: Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>,
-    /// Prometheus text.
+    /// Returns the metrics in Prometheus text format.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
-    /// Whether the node can serve; the error says why not.
+    /// Returns whether the node can serve requests, or the reason why it cannot.
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
-    /// Ports that it should listen on and does not.
+    /// Returns the ports that the node has failed to bind.
     pub silent: Arc<dyn Fn() -> Vec<SilentPort> + Send + Sync>,
 }
 
-/// A port that the node should listen on and cannot. It is tried again.
+/// A port that the node has failed to bind. The node keeps retrying.
 #[derive(Clone, Debug)]
 pub struct SilentPort {
-    /// The service, as `node.toml` calls it.
+    /// The name of the service in `node.toml`.
     pub service: &'static str,
-    /// Where it should listen.
+    /// The configured listen address.
     pub address: SocketAddr,
-    /// What is in the way.
+    /// The reason why binding failed.
     pub reason: String,
-    /// What to do.
+    /// The suggested remedy.
     pub remedy: String,
 }
 
@@ -96,18 +94,18 @@ impl std::fmt::Display for SilentPort {
     }
 }
 
-/// What can be done with a source besides changing its settings.
+/// Operations on a source other than changing its settings.
 pub trait SourceControl: Send + Sync {
-    /// Reads the source as `spec` describes it and says what would be mapped; writes nothing. The
-    /// error is for the administrator.
+    /// Reads the source that `spec` describes and reports what would be mapped, without changing
+    /// anything. The error message is meant for the administrator.
     fn preview(
         &self,
         spec: SourceSpec,
         options: SourceOptions,
         password: String,
     ) -> BoxFuture<Result<SourcePreview, String>>;
-    /// Reads one entry by login name, address, name or distinguished name, and says what becomes of it; writes nothing. `None`:
-    /// nothing of that name would be mapped.
+    /// Reads one entry by login name, address, name or distinguished name and reports how it would
+    /// be mapped, without changing anything. Returns `None` if no such entry would be mapped.
     fn preview_entry(
         &self,
         spec: SourceSpec,
@@ -115,16 +113,16 @@ pub trait SourceControl: Send + Sync {
         password: String,
         entry: String,
     ) -> BoxFuture<Result<Option<SourceEntryPreview>, String>>;
-    /// Reads the source now.
+    /// Synchronises the source now.
     fn sync(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>>;
-    /// Agrees once that more accounts than the threshold have left, and reads the source now.
+    /// Allows more removals than the threshold for one sync, and synchronises the source now.
     fn confirm_removals(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>>;
 }
 
-/// What a source would bring.
+/// The accounts that a source would provide.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SourcePreview {
-    /// The controller that answered.
+    /// The domain controller that responded.
     pub controller: String,
     /// Users that would be mapped.
     pub users: usize,
@@ -134,25 +132,26 @@ pub struct SourcePreview {
     pub contacts: usize,
     /// Rooms and equipment.
     pub resources: usize,
-    /// What was understood besides: shared mailboxes, hidden people, lists for some senders only.
+    /// Other features that were recognised: shared mailboxes, hidden users and lists with sender
+    /// restrictions.
     pub understood: Vec<SourceFinding>,
-    /// At most [`SourcePreview::SAMPLE`] of them.
+    /// A sample of at most 50 accounts.
     pub sample: Vec<SourcePreviewEntry>,
-    /// What stands out, one sentence each.
+    /// Warnings, one sentence each.
     pub warnings: Vec<String>,
 }
 
-/// Something that was understood of a directory.
+/// A feature that was recognised in a directory.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SourceFinding {
-    /// What, in a few words.
+    /// A short description.
     pub what: String,
-    /// How many entries are like that.
+    /// The number of entries with this feature.
     pub count: usize,
 }
 
 impl SourcePreview {
-    /// Most entries in the sample.
+    /// The maximum number of entries in the sample.
     pub const SAMPLE: usize = 50;
 }
 
@@ -161,24 +160,24 @@ impl SourcePreview {
 pub struct SourceFieldPreview {
     /// Name of the field.
     pub field: String,
-    /// Attributes or rules that are looked at.
+    /// The attributes or rules that are consulted.
     pub attributes: Vec<String>,
-    /// What the entry has, the first few values.
+    /// The first few values in the entry.
     pub values: Vec<String>,
 }
 
-/// One entry of a directory, and what becomes of it.
+/// A directory entry and how it would be mapped.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SourceEntryPreview {
     /// Distinguished name.
     pub dn: String,
-    /// What it is known by; empty if it is not mapped.
+    /// The key that identifies the entry; empty if it is not mapped.
     pub key: String,
-    /// What it would be; missing if it is not mapped.
+    /// The resulting account; null if the entry is not mapped.
     pub account: Option<SourcePreviewEntry>,
-    /// The fields with what the entry has for them.
+    /// The fields with the entry's values.
     pub fields: Vec<SourceFieldPreview>,
-    /// Names to sign on with.
+    /// The login names.
     pub login_names: Vec<String>,
     /// Kerberos principals.
     pub principals: Vec<String>,
@@ -186,34 +185,35 @@ pub struct SourceEntryPreview {
     pub addresses: Vec<String>,
     /// Direct members that a group lists.
     pub members: usize,
-    /// What stands out, one sentence each.
+    /// Warnings, one sentence each.
     pub warnings: Vec<String>,
 }
 
-/// One account that a source would bring.
+/// An account that a source would provide.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SourcePreviewEntry {
     /// `user`, `group`, `resource` or `contact`.
     pub kind: String,
     /// Login name or group name.
     pub name: String,
-    /// How it is shown.
+    /// The display name.
     pub display_name: String,
-    /// Its address.
+    /// The primary address.
     pub mail: String,
-    /// Empty when enabled, else why it would be disabled.
+    /// The reason why the account would be disabled; empty if it would be enabled.
     pub state: String,
 }
 
-/// What a reading of a source did.
+/// The result of synchronising a source.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SourceReport {
-    /// Accounts made or changed.
+    /// The number of accounts created or updated.
     pub changed: usize,
-    /// Accounts disabled because they are gone or disabled there.
+    /// The number of accounts disabled because they were deleted or disabled in the directory.
     pub disabled: usize,
-    /// Accounts that are gone and more than the threshold allows: they stay until that is confirmed. 0: none.
+    /// The number of removals that were withheld because they exceed the threshold. The accounts
+    /// stay until the removals are confirmed.
     pub withheld: usize,
-    /// What the administrator should know, one sentence each.
+    /// Notes for the administrator, one sentence each.
     pub notes: Vec<String>,
 }

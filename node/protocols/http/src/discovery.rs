@@ -1,5 +1,6 @@
-//! Mail programs find the server by an address alone: Thunderbird and its relatives ask for a file (autoconfig), Outlook posts a
-//! question (Autodiscover). The answer is the same for everybody, so that nobody learns who is here; no password is asked for.
+//! Lets mail clients configure themselves from an address alone: autoconfig for Thunderbird and
+//! related clients, and Autodiscover for Outlook. The response is the same for every address, so it
+//! does not reveal which users exist. No password is required.
 
 use axum::{
     Router,
@@ -10,21 +11,22 @@ use axum::{
     routing::{any, get},
 };
 
-/// Where mail is read, under TLS from the first byte.
+/// The IMAP port with implicit TLS.
 pub(crate) const IMAP: u16 = 993;
-/// Where mail is handed in, under TLS from the first byte.
+/// The submission port with implicit TLS.
 pub(crate) const SMTP: u16 = 465;
-/// Questions are short.
+/// The maximum size of an Autodiscover request.
 const MAX_QUESTION: usize = 16 << 10;
 const XML: [(header::HeaderName, &str); 1] =
     [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
 
-/// What mail programs ask before they know a password, also on port 80. `host`: this node, as clients know it.
+/// Builds the routes that mail clients use before they have a password. They are also served on
+/// port 80. `host` is this node's name as clients know it.
 pub fn discovery(host: &str) -> Router {
     let mut router = Router::new()
         .route("/mail/config-v1.1.xml", get(autoconfig))
         .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig));
-    // programs spell it each in its own way
+    // Clients differ in how they capitalise the path.
     for path in [
         "/autodiscover/autodiscover.xml",
         "/Autodiscover/Autodiscover.xml",
@@ -40,7 +42,7 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// The domain of `?emailaddress=`, or nothing.
+/// Returns the domain in `?emailaddress=`, or an empty string.
 fn domain(uri: &Uri) -> String {
     let query = uri.query().unwrap_or_default().replace("%40", "@");
     let address = query.split('&').find_map(|part| part.strip_prefix("emailaddress="));
@@ -81,7 +83,8 @@ async fn autoconfig(State(host): State<String>, uri: Uri) -> Response {
     (XML, text).into_response()
 }
 
-/// The text of the first element of this name, whatever its prefix; programs write nothing else into it.
+/// Returns the text of the first element with this name, whatever its namespace prefix. Clients put
+/// only plain text in it.
 fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(name)?;
     let (_, rest) = rest.split_once('>')?;
@@ -91,12 +94,12 @@ fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 async fn autodiscover(State(host): State<String>, question: Bytes) -> Response {
     let question = String::from_utf8_lossy(&question);
     if question.contains("mobilesync") {
-        // there is none: a device that hears it tries IMAP
+        // ActiveSync is not supported. A device that gets this error tries IMAP.
         let text = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
              <Response><Error Time=\"00:00:00\" Id=\"0\"><ErrorCode>601</ErrorCode><Message>Provider is not available</Message><DebugData/></Error></Response></Autodiscover>\n";
         return (XML, text).into_response();
     }
-    // still escaped as it came, so that it can stand in the answer
+    // The address is still XML-escaped, so it can be copied into the response.
     let address = element(&question, "EMailAddress").unwrap_or_default();
     let address = if address.contains(['"', '>']) { "" } else { address };
     let protocol = |kind: &str, port: u16| {

@@ -1,4 +1,4 @@
-//! Security headers, and what a request that changes something must carry.
+//! Security headers and CSRF protection.
 
 use axum::{
     extract::Request,
@@ -9,19 +9,20 @@ use axum::{
 
 use crate::Problem;
 
-/// Requests that change something and are let in by a cookie carry this header. A page of another origin
-/// cannot send it without asking first (Fetch §3.2.2), and nobody here says yes.
+/// The header that every cookie-authenticated write request must carry. A page of another origin
+/// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
 pub const REQUEST_HEADER: &str = "x-posthouse-request";
 
-/// The policy of everything that is not a page: nothing may be done with it.
+/// The content security policy for everything other than pages. It allows nothing.
 const API_POLICY: &str =
     "default-src 'none'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
-/// A service worker runs under the policy of its own script, and has to fetch what it keeps.
+/// The content security policy for the service worker, which runs under the policy of its own
+/// script and must fetch what it caches.
 pub(crate) const WORKER_POLICY: &str =
     "default-src 'none'; connect-src 'self'; frame-ancestors 'none'";
 
-/// Headers of every answer. HSTS without subdomains: they may be anybody's.
+/// The headers of every response. HSTS excludes subdomains, because they may be operated by others.
 const FIXED: [(HeaderName, &str); 7] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "no-referrer"),
@@ -35,7 +36,8 @@ const FIXED: [(HeaderName, &str); 7] = [
     ),
 ];
 
-/// The policy of the pages. Only the styles that the component library makes at run time carry the nonce.
+/// Returns the content security policy of the web UI. Only the styles that the component library
+/// generates at run time carry the nonce.
 pub(crate) fn page_policy(nonce: &str) -> String {
     format!(
         "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-{nonce}'; \
@@ -44,7 +46,7 @@ pub(crate) fn page_policy(nonce: &str) -> String {
     )
 }
 
-/// Adds the headers that an answer does not have yet.
+/// Adds the security headers that a response does not already have.
 pub(crate) async fn add(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
@@ -56,13 +58,13 @@ pub(crate) async fn add(request: Request, next: Next) -> Response {
     response
 }
 
-/// The host name that a request was made for, without its port. It is the client's choice.
+/// Returns the requested host name without its port. The client controls this value.
 pub(crate) fn host(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     let named = || headers.get(header::HOST)?.to_str().ok()?.parse::<Authority>().ok();
     uri.authority().cloned().or_else(named).map(|authority| authority.host().to_owned())
 }
 
-/// Refuses requests that a page of another origin made the browser send (CSRF).
+/// Rejects requests that a page of another origin made the browser send (CSRF).
 pub(crate) fn check_same_origin(
     method: &Method,
     uri: &Uri,

@@ -1,4 +1,4 @@
-//! `/metrics`, `/healthz`, `/readyz`.
+//! The monitoring endpoints `/metrics`, `/healthz` and `/readyz`.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use posthouse_cluster::GroupStatus;
 
 use crate::{Context, Need, Peer, PeerHealth, Problem, access};
 
-/// The routes outside the API.
+/// Builds the monitoring routes, which are outside the API.
 pub(crate) fn router(context: Arc<Context>) -> Router {
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
@@ -31,10 +31,12 @@ pub(crate) fn disk_full(context: &Context) -> Option<&'static str> {
     })
 }
 
-/// What is wrong is in the log and in the status, and told to this machine; remote clients learn only which ports do not answer and
-/// that a single node refuses mail, as they would by trying.
+/// Reports readiness. The reasons for a failure appear in the log and the status, and are returned
+/// to local clients. Remote clients learn only what they could find out by trying: which ports are
+/// closed, and that a single node rejects mail.
 ///
-/// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the capacity of its host.
+/// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the
+/// capacity of its host.
 async fn ready(State(context): State<Arc<Context>>, request: Request) -> (StatusCode, String) {
     let (ready, silent) = ((context.ready)(), (context.silent)());
     let checks_disk = request.uri().query() != Some("exclude=disk");
@@ -61,7 +63,7 @@ fn is_local(request: &Request) -> bool {
     request.extensions().get::<Peer>().is_some_and(Peer::is_this_machine)
 }
 
-/// For processes of this machine, and for administrators who may read everything.
+/// Serves the metrics to local processes and to administrators with read access to everything.
 async fn metrics(
     State(context): State<Arc<Context>>,
     request: Request,

@@ -1,7 +1,9 @@
-//! The KDC proxy (MS-KKDCP): computers outside the office get tickets over HTTPS. Off by default.
+//! The KDC proxy (MS-KKDCP), which lets computers outside the network get Kerberos tickets over
+//! HTTPS. It is disabled by default.
 //!
-//! Nobody signs on to it: who sends a message proves himself to the controller. So it passes on nothing but requests for tickets
-//! and changes of passwords, to realms of our sources only, and not many at a time.
+//! The proxy does not authenticate clients, because the domain controller does. It therefore
+//! forwards only ticket requests and password changes, only to the realms of configured sources,
+//! and at a limited rate.
 
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
@@ -21,17 +23,18 @@ use posthouse_sources::{SourceOptions, ask_kdc};
 
 use crate::{Context, Peer};
 
-/// Where clients send to (MS-KKDCP §2.1).
+/// The path of the proxy (MS-KKDCP §2.1).
 const PATH: &str = "/KdcProxy";
-/// Longest wait for an answer, over all controllers that are tried.
+/// The timeout for a reply, across all controllers that are tried.
 const PATIENCE: Duration = Duration::from_secs(8);
-/// Messages that are under way at a time, in all and from one address.
+/// The maximum number of requests in flight, in total and per client address.
 const AT_ONCE: (u64, u64) = (64, 8);
-/// Milliseconds in which an address has so many messages.
+/// The length of the rate limit window.
 const WINDOW: u64 = 60_000;
-/// Messages of one address in a window. A sign-on takes three or four, and many computers share one address.
+/// The maximum number of requests per address and window. A login takes three or four, and many
+/// computers can share one address.
 const PER_WINDOW: u32 = 600;
-/// Addresses that are remembered.
+/// The maximum number of addresses that the rate limit tracks.
 const MAX_ADDRESSES: usize = 20_000;
 
 struct Proxy {
@@ -40,7 +43,7 @@ struct Proxy {
     senders: Mutex<HashMap<IpAddr, (Timestamp, u32)>>,
 }
 
-/// The route, which answers as if it were not there while the proxy is off.
+/// Builds the route, which returns 404 while the proxy is disabled.
 pub(crate) fn router(context: Arc<Context>) -> Router {
     let (places, senders) = (Gate::new(), Mutex::default());
     Router::new()
@@ -121,13 +124,13 @@ impl Proxy {
         }
         *count += 1;
         if *count == PER_WINDOW + 1 {
-            // once for each window: the lines are not the sender's to write
+            // Log only once per window, so that a client cannot flood the log.
             tracing::warn!(target: "security", %address, "too many messages for the KDC proxy");
         }
         *count <= PER_WINDOW
     }
 
-    /// The source whose realm that is; without a realm the only one.
+    /// Returns the enabled source with this realm or, without a realm, the only enabled source.
     fn source(&self, realm: Option<&str>) -> Option<Arc<SourceSpec>> {
         let sources = self.context.directory.sources();
         let mut enabled = sources.iter().filter(|source| source.enabled);
@@ -139,7 +142,7 @@ impl Proxy {
         }
     }
 
-    /// A source's realm: what its options say, or the name of its domain.
+    /// Returns the realm configured for a source, or else its domain name.
     fn realm(&self, source: &SourceSpec) -> String {
         let given = self.context.directory.document(Space::SourceOptions, source.id.0.as_bytes());
         let given: Option<SourceOptions> = given.and_then(|text| serde_json::from_str(&text).ok());

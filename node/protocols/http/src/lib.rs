@@ -1,8 +1,9 @@
-//! The web listener: sign-on, admin API, pages.
+//! The HTTP listener: authentication, the admin API and the web UI.
 //!
-//! [`router`] is everything that a node that is set up answers; [`serve`] puts any router on a socket under TLS.
-//! [`pages`] gives another API (the set-up) the same pages, headers and limits. The API is declared in one
-//! table, [`OPERATIONS`]; routes, rights and the OpenAPI document come from it.
+//! [`router`] builds all routes of a configured node, and [`serve`] serves any router on a socket
+//! with TLS. [`with_web_ui`] gives another API (the set-up API) the same web UI, headers and
+//! limits. The API is declared in one table, [`OPERATIONS`], from which the routes, the access
+//! checks and the OpenAPI document are derived.
 #![forbid(unsafe_code)]
 
 mod access;
@@ -67,7 +68,8 @@ use std::sync::Arc;
 
 use axum::Router;
 
-/// Everything that a node answers over HTTP once it is set up: pages, `/api/v1`, `/metrics`, `/healthz`, `/readyz`.
+/// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
+/// `/readyz`.
 pub fn router(context: Arc<Context>) -> Router {
     assets::around(
         api::router(context.clone())

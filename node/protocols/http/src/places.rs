@@ -1,11 +1,12 @@
-//! Which of the two programs of pages is at a path, and where older addresses lead.
+//! Decides whether a path belongs to the admin console or to webmail, and redirects legacy URLs.
 
 use axum::{Extension, Router};
 
-/// Where the administration lives, at every port.
+/// The path prefix of the admin console on every port.
 const ADMIN: &str = "/admin";
 
-/// Pages of the administration that were at the top before the webmail came. Those that it has taken are not among them.
+/// Legacy top-level paths of the admin console, which redirect to [`ADMIN_PREFIX`]. Paths that
+/// webmail uses are excluded.
 const MOVED: &[&str] = &[
     "access",
     "aliases",
@@ -42,32 +43,34 @@ const MOVED: &[&str] = &[
     "users",
 ];
 
-/// Pages of the webmail that the administration never had.
+/// Webmail paths that do not overlap with legacy paths of the admin console.
 const OF_WEBMAIL: &[&str] = &["mail", "calendar", "tasks", "notes"];
 
-/// Marks requests that came to the port of the administration.
+/// Marks requests that arrived on the admin port.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AdminPort {
-    /// Where the webmail is.
+    /// The port on which webmail is served.
     https: u16,
 }
 
-/// The same answers for the port of the administration, whose pages are at the top there. The webmail is at port `https`.
+/// Adapts a router for the admin port, where top-level paths lead to the admin console. Webmail is
+/// on the port `https`.
 pub fn for_administration(router: Router, https: u16) -> Router {
     router.layer(Extension(AdminPort { https }))
 }
 
-/// What is at a path that is no file.
+/// The target of a path that is not a static file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Place {
     Administration,
     Webmail,
-    /// It leads here, with its query.
+    /// A redirect to this URL, to which the query is appended.
     Moved(String),
 }
 
 impl Place {
-    /// `host` is the name that the browser has used: before DNS knows the node, only that one works.
+    /// Routes a path. `host` is the name that the browser used, which is the only one that works
+    /// until the node is in DNS.
     pub(crate) fn of(path: &str, port: Option<AdminPort>, host: &str) -> Self {
         let first = path.split('/').nth(1).unwrap_or_default();
         match port {

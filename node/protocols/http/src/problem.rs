@@ -1,4 +1,4 @@
-//! Errors as the API answers them (RFC 9457), and request bodies.
+//! API errors as problem documents (RFC 9457), and the request extractors that produce them.
 
 use axum::{
     Json,
@@ -18,18 +18,18 @@ use utoipa::ToSchema;
 
 use crate::API_PREFIX;
 
-/// An error for the client: what happened and what to do about it. Never holds a secret.
+/// An error response that says what failed and what to do. It never contains a secret.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct Problem {
     /// HTTP status.
     pub status: u16,
-    /// Stable short name, for programs.
+    /// A stable, machine-readable error code.
     pub code: String,
-    /// What happened, in words.
+    /// A description of the error.
     pub message: String,
-    /// What to do about it; may be empty.
+    /// The suggested remedy; may be empty.
     pub remedy: String,
-    /// The field of the request that is to blame, where one is.
+    /// The request field that caused the error, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
     /// The address that another account already has, for `address_taken`. It is not sent to the client.
@@ -38,7 +38,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// A problem without a remedy.
+    /// Creates a problem without a remedy.
     pub fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
         Self {
             status: status.as_u16(),
@@ -50,25 +50,25 @@ impl Problem {
         }
     }
 
-    /// With what to do.
+    /// Sets the remedy.
     pub fn remedy(mut self, remedy: impl Into<String>) -> Self {
         self.remedy = remedy.into();
         self
     }
 
-    /// With the field that is to blame.
+    /// Sets the request field that caused the error.
     pub fn field(mut self, field: &str) -> Self {
         self.field = Some(field.to_owned());
         self
     }
 
-    /// There is no such thing, or the caller may not know that there is.
+    /// Creates the error for an object that does not exist or is not visible to the caller.
     pub fn not_found(what: &str) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", format!("there is no such {what}"))
             .remedy("Load the list again: it may have been removed in the meantime.")
     }
 
-    /// A field has a value that is not allowed.
+    /// Creates the error for an invalid field value.
     pub fn invalid(field: &str, message: impl Into<String>) -> Self {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", message).field(field)
     }
@@ -202,7 +202,8 @@ impl From<Refusal> for Problem {
     }
 }
 
-/// Makes a [`Problem`] of each error of the API that is none yet: what is refused before an operation sees it.
+/// Converts API error responses in any other format to a [`Problem`]. These come from requests that
+/// are rejected before they reach a handler.
 pub(crate) async fn always(request: Request, next: Next) -> Response {
     const KIND: &[u8] = b"application/problem+json";
     let of_api = request.uri().path().starts_with(API_PREFIX);
@@ -254,17 +255,17 @@ impl From<QueryRejection> for Problem {
     }
 }
 
-/// A request body in JSON; what does not fit is answered with a [`Problem`].
+/// Extracts a JSON request body, and rejects an invalid one with a [`Problem`].
 #[derive(FromRequest)]
 #[from_request(via(Json), rejection(Problem))]
 pub struct Input<T>(pub T);
 
-/// Parameters in the path.
+/// Extracts path parameters.
 #[derive(axum::extract::FromRequestParts)]
 #[from_request(via(axum::extract::Path), rejection(Problem))]
 pub(crate) struct At<T>(pub(crate) T);
 
-/// Parameters in the query.
+/// Extracts query parameters.
 #[derive(axum::extract::FromRequestParts)]
 #[from_request(via(axum::extract::Query), rejection(Problem))]
 pub(crate) struct Params<T>(pub(crate) T);

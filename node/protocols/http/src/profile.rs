@@ -1,5 +1,5 @@
-//! A configuration profile (`.mobileconfig`): opened on an iPhone, iPad or Mac, it sets up mail, calendars, contacts and the
-//! organization's address book at once.
+//! Builds a configuration profile (`.mobileconfig`), which sets up mail, calendars, contacts and
+//! the organisation's address book on an iPhone, iPad or Mac.
 
 mod plist;
 mod sign;
@@ -12,42 +12,41 @@ use self::plist::Dict;
 pub(crate) use self::sign::{SignError, sign};
 use crate::discovery;
 
-/// Devices offer to install what is sent as this, signed or not.
+/// The media type that makes devices offer to install a profile, whether it is signed or not.
 pub(crate) const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 
-/// What a device is set up with. There is no password in it: the device asks for that.
+/// The settings in a profile. They include no password, because the device prompts for it.
 #[derive(Clone, Debug)]
 pub(crate) struct Profile<'a> {
-    /// The server, as devices reach it.
+    /// The server's host name, as devices reach it.
     pub(crate) host: &'a str,
-    /// Whose server it is. If this is empty, people see the domain.
+    /// The name of the organisation. If it is empty, the domain is shown instead.
     pub(crate) organization: &'a str,
-    /// The organization's domain.
+    /// The organisation's domain.
     pub(crate) domain: &'a str,
     /// The user's name, as others see it in messages.
     pub(crate) name: &'a str,
     /// The user's address.
     pub(crate) address: &'a str,
-    /// What the user signs on as.
+    /// The user's login name.
     pub(crate) login: &'a str,
-    /// Whether there is an address book for devices. It has to be at port 636: a profile cannot name another one.
+    /// Whether to set up the LDAP address book. It must be on port 636, because a profile cannot
+    /// specify another port.
     pub(crate) ldap: bool,
-    /// Path of calendars and contacts, as `/dav/`.
+    /// The path of CalDAV and CardDAV, such as `/dav/`.
     pub(crate) dav: &'a str,
-    /// Where the other services are.
+    /// The ports of the other services.
     pub(crate) ports: Ports,
-    /// Who signed the server's certificate, if devices do not know them anyway.
+    /// The CA of the server's certificate, if devices do not already trust it.
     pub(crate) authority: Option<CertificateDer<'a>>,
 }
 
-/// Ports of services that speak TLS from the first byte.
+/// The ports of the services, all with implicit TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ports {
-    /// Mail that comes in.
     pub(crate) imap: u16,
-    /// Mail that goes out.
     pub(crate) smtp: u16,
-    /// Calendars and contacts.
+    /// The port of CalDAV and CardDAV.
     pub(crate) https: u16,
 }
 
@@ -58,9 +57,9 @@ impl Default for Ports {
 }
 
 impl Profile<'_> {
-    /// The profile, not yet signed.
+    /// Returns the unsigned profile.
     pub(crate) fn plist(&self) -> String {
-        // the accounts need the authority, so it comes first
+        // The CA comes first, because the accounts depend on it.
         let payloads = [
             self.authority.as_ref().map(|authority| self.root(authority)),
             Some(self.mail()),
@@ -127,7 +126,7 @@ impl Profile<'_> {
     }
 
     fn address_book(&self) -> Dict {
-        // devices search nowhere unless they are told where; an empty base finds everybody
+        // Devices search only if a search base is configured. An empty base finds all entries.
         let everybody = Dict::default()
             .text("LDAPSearchSettingDescription", self.organization())
             .text("LDAPSearchSettingScope", "LDAPSearchSettingScopeSubtree")
@@ -145,7 +144,7 @@ impl Profile<'_> {
         if self.organization.is_empty() { self.domain } else { self.organization }
     }
 
-    /// What the profile and each of its parts begin with.
+    /// Returns the keys that the profile and all its payloads have in common.
     fn payload(&self, kind: &str, part: &str, title: &str, description: &str) -> Dict {
         Dict::default()
             .text("PayloadType", kind)
@@ -157,13 +156,15 @@ impl Profile<'_> {
             .text("PayloadOrganization", self.organization())
     }
 
-    /// A device replaces a profile by one with the same identifier, so it differs between users: some have two mailboxes.
+    /// Returns a payload identifier. A device replaces a profile that has the same identifier, so
+    /// it differs between users, because one person can have two mailboxes.
     fn identifier(&self, part: &str) -> String {
         let domain: Vec<&str> = self.domain.rsplit('.').collect();
         format!("{}.posthouse.{}.{part}", domain.join("."), self.uuid("profile")).to_lowercase()
     }
 
-    /// The same whenever the profile is made, so that a newer one changes the accounts instead of adding others.
+    /// Returns a deterministic UUID, so that a newer profile updates the accounts instead of adding
+    /// duplicates.
     fn uuid(&self, part: &str) -> String {
         let text = [self.domain, self.address, part].join("\n").to_lowercase();
         let hash = digest(&SHA256, text.as_bytes());
@@ -193,7 +194,7 @@ mod tests {
         authority: None,
     };
 
-    /// All values, by type of payload and by key. Fails if something is not well-formed, or is there twice.
+    /// Returns all values by payload type and key. Panics on malformed XML or a duplicate key.
     fn read(plist: &str) -> BTreeMap<(String, String), String> {
         let mut reader = Reader::from_str(plist);
         let (mut found, mut text) = (BTreeMap::new(), String::new());
@@ -230,7 +231,7 @@ mod tests {
         }
     }
 
-    /// The values of one key.
+    /// Returns all values of one key.
     fn all(plist: &str, wanted: &str) -> Vec<String> {
         let found = read(plist).into_iter().filter(|((_, key), _)| key == wanted);
         found.map(|(_, value)| value).collect()
@@ -270,7 +271,7 @@ mod tests {
         let plist = PROFILE.plist();
         assert!(plist.contains("Müller &amp; &lt;Söhne&gt; &quot;GmbH&quot;"), "{plist}");
         assert!(all(&plist, "PayloadOrganization").iter().all(|name| name == PROFILE.organization));
-        // XML cannot say what stands between them
+        // The control character cannot be represented in XML and is dropped.
         assert_eq!(all(&plist, "EmailAccountName"), ["Änne Müller"]);
         let plist = Profile { organization: "", ..PROFILE }.plist();
         assert!(all(&plist, "PayloadOrganization").iter().all(|name| name == "example.test"));

@@ -1,4 +1,5 @@
-//! Other protocols over the same listener: calendars and contacts. Who asks is found out here; what they may is theirs to say.
+//! Serves CalDAV and CardDAV on the same listener. This module authenticates requests, and the DAV
+//! router authorises them.
 
 use std::sync::Arc;
 
@@ -18,15 +19,16 @@ use zeroize::Zeroizing;
 
 use crate::{Context, Peer, headers};
 
-/// Longest silence within a request body: phones send photos over bad lines.
+/// The maximum time between two reads of a request body. Phones upload photos over poor
+/// connections.
 pub(crate) const BODY_SILENCE: std::time::Duration = std::time::Duration::from_secs(60);
-/// Where programs are sent that ask at the top.
+/// The path to which DAV requests for the root are rewritten.
 const TOP: &str = "/dav/";
-/// How a program is asked for name and password.
+/// The `WWW-Authenticate` challenge for Basic authentication.
 pub(crate) const ASK: &str = "Basic realm=\"Posthouse\", charset=\"UTF-8\"";
 
-/// Pages with the answers of programs' protocols beside them. Each request to `programs` carries the [`Identity`] of whoever signed on for it
-/// by name and password (Basic); without one it carries none.
+/// Merges the DAV routes with the web UI. A request to `dav` carries an [`Identity`] if it has
+/// valid Basic credentials, and none if it has no credentials.
 pub fn beside(pages: Router, programs: Router, context: Arc<Context>) -> Router {
     let programs = programs
         .layer(from_fn_with_state(context, identify))
@@ -36,14 +38,16 @@ pub fn beside(pages: Router, programs: Router, context: Arc<Context>) -> Router 
     pages.merge(programs.clone()).layer(from_fn_with_state(programs, at_the_top))
 }
 
-/// Some programs ask `/` and `/principals/` for what is below `/dav/`, with methods that pages do not know.
+/// Routes DAV methods on `/` and `/principals/` to `/dav/`. Some clients send them there, and the
+/// web UI does not support those methods.
 async fn at_the_top(State(programs): State<Router>, mut request: Request, next: Next) -> Response {
     let is_asked = matches!(request.method().as_str(), "PROPFIND" | "OPTIONS" | "REPORT");
     let is_top = matches!(request.uri().path(), "/" | "/principals" | "/principals/");
     if !is_asked || !is_top {
         return next.run(request).await;
     }
-    // programs look for the path that they asked for in the answer
+    // Keep the original URI, because clients expect the response to contain the path that they
+    // requested.
     let asked = std::mem::replace(request.uri_mut(), Uri::from_static(TOP));
     request.extensions_mut().insert(asked);
     programs.oneshot(request).await.into_response()
@@ -70,13 +74,13 @@ async fn identify(
     next.run(request).await
 }
 
-/// Name and password as they came, if any did.
+/// Returns the encoded Basic credentials of a request, if any.
 pub(crate) fn basic(headers: &HeaderMap) -> Option<String> {
     let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("basic").then(|| token.trim().to_owned())
 }
 
-/// Iphones write the `@` of a name as `%40`.
+/// Decodes Basic credentials. iPhones encode the `@` in a user name as `%40`.
 fn message(token: &str) -> Zeroizing<Vec<u8>> {
     let decoded = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
     let end = decoded.iter().position(|byte| *byte == b':').unwrap_or(0);

@@ -1,4 +1,4 @@
-//! Port 80: everything is elsewhere.
+//! Redirects requests on port 80 to HTTPS.
 
 use axum::{
     Router,
@@ -7,8 +7,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-/// Sends every request to the same path under HTTPS at `host`, never to the host that the request names:
-/// that one is anybody's choice. `port` is left out when it is 443.
+/// Builds a router that redirects every request to the same path over HTTPS at `host`. The
+/// request's own host name is never used, because the client controls it. `port` is omitted if it
+/// is 443.
 pub fn redirect_to_https(host: &str, port: u16) -> Router {
     let base =
         if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") };

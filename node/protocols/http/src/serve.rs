@@ -1,4 +1,4 @@
-//! Connections: TLS, limits, and a clean stop.
+//! Accepts connections, with TLS, limits and graceful shutdown.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -28,51 +28,51 @@ use tower::ServiceExt;
 
 use crate::{Peer, stall_limit::StallLimit};
 
-/// Longest TLS handshake.
 const HANDSHAKE: Duration = Duration::from_secs(10);
-/// Longest time to send the head of a request, silence before it included.
+/// The timeout for receiving the request headers, including idle time before them.
 const HEAD: Duration = Duration::from_secs(60);
-/// Largest head of a request in bytes, without a ticket.
+/// The maximum size of the request headers, excluding a Kerberos ticket.
 const MAX_HEAD: usize = 32 * 1024;
-/// What a ticket may add: Windows makes them of up to 48,000 bytes, which Base64 makes a third longer.
+/// The extra header space for a Kerberos ticket. Windows tickets have up to 48,000 bytes, and
+/// Base64 adds a third.
 const MAX_TICKET: usize = 72 * 1024;
-/// Where browsers send tickets.
+/// The path to which browsers send tickets.
 const TICKETS_AT: &str = "/api/v1/session/negotiate";
-/// Most header fields of a request.
 const MAX_FIELDS: usize = 100;
-/// Most requests at a time on one HTTP/2 connection.
+/// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_STREAMS: u32 = 64;
-/// How long an HTTP/2 client may be silent before it is asked whether it is still there. Each question wakes the radio of a phone, and
-/// a connection on which nothing happens is closed long before ([`StallLimit`]).
+/// How long an HTTP/2 client may be silent before it is pinged. Each ping wakes a phone's radio,
+/// and [`TimeoutStream`] closes a fully idle connection much earlier.
 const PING: Duration = Duration::from_secs(15 * 60);
-/// How long its answer may take.
 const PONG: Duration = Duration::from_secs(30);
-/// How long running requests may take after the stop.
+/// How long requests in progress may continue after shutdown starts.
 const DRAIN: Duration = Duration::from_secs(5);
-/// Pause after the system refused a new connection (out of descriptors).
+/// The delay after `accept` fails, for example because file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How many connections are taken.
+/// The maximum numbers of concurrent connections.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectionLimits {
-    /// In all.
+    /// The limit for all clients together.
     pub total: u64,
-    /// From one address.
+    /// The limit per client address.
     pub per_address: u64,
 }
 
-/// How connections are taken.
+/// The configuration of a listener.
 #[derive(Clone)]
 pub struct ServeOptions {
-    /// Certificate; `None` for a listener that only redirects.
+    /// The TLS configuration, or `None` for a listener that only redirects.
     pub tls: Option<ServerTls>,
-    /// Counts connections; listeners of the same service share it.
+    /// The connection limiter, which the listeners of one service share.
     pub gate: Gate,
-    /// Asked for every connection, so that changed settings take effect at once.
+    /// Returns the current limits. It is called for every connection, so that changed settings take
+    /// effect immediately.
     pub limits: Arc<dyn Fn() -> ConnectionLimits + Send + Sync>,
 }
 
-/// Answers on `listener` until `stop`; then no new connection is taken and running requests get a few seconds to end.
+/// Serves `router` on `listener` until `stop` is cancelled. It then stops accepting connections and
+/// gives requests in progress a few seconds to finish.
 pub async fn serve(
     listener: TcpListener,
     options: ServeOptions,
@@ -185,8 +185,9 @@ impl Connection {
     }
 }
 
-/// Room for a ticket is there before anybody knows what comes; whoever brings something else into it is refused before more is done. So a
-/// connection of HTTP/2 does not hold many large heads.
+/// Rejects oversized headers on every path except [`NEGOTIATE_PATH`]. Space for a ticket must be
+/// allowed before the path is known, so other requests that use it are rejected before any further
+/// work. This keeps an HTTP/2 connection from holding many large header blocks.
 async fn bounded_head(request: Request, next: Next) -> Response {
     let fields = request.headers().iter();
     let size: usize = fields.map(|(name, value)| name.as_str().len() + value.len()).sum();
@@ -194,7 +195,7 @@ async fn bounded_head(request: Request, next: Next) -> Response {
     if size + target > MAX_HEAD && request.uri().path() != TICKETS_AT {
         let mut refused = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response();
         if request.version() <= Version::HTTP_11 {
-            // and the memory with it
+            // Closing the connection frees its enlarged buffer.
             refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         return refused;

@@ -1,4 +1,4 @@
-//! A client that neither sends nor reads is cut off.
+//! Disconnects clients that neither send nor read.
 
 use std::{
     future::Future,
@@ -13,14 +13,14 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-/// Longest time without progress while there is something to write.
+/// The maximum time without progress while a write is pending.
 const WRITE_STALL: Duration = Duration::from_secs(60);
 
-/// Longest time in which nothing at all is received or sent. Longer than an answer may take to start. An HTTP/2 client
-/// that has gone, or never sends its preface, is caught by this.
+/// The maximum time without any traffic. It is longer than the time that a response may take to
+/// start. It also catches an HTTP/2 client that has vanished or never sends its preface.
 const QUIET: Duration = Duration::from_secs(150);
 
-/// Fails reading after [`QUIET`] and writing after [`WRITE_STALL`].
+/// A stream whose reads fail after [`IDLE_TIMEOUT`] and whose writes fail after [`WRITE_TIMEOUT`].
 pub(crate) struct StallLimit<S> {
     stream: S,
     progress: Instant,
@@ -114,7 +114,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for StallLimit<S> {
         self.stream.is_write_vectored()
     }
 
-    /// Hyper flushes on every turn: an empty flush is no progress.
+    /// Flushes without recording progress, because hyper flushes on every poll even if nothing was
+    /// written.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let result = Pin::new(&mut self.stream).poll_flush(cx);
         if result.is_ready() { result } else { self.watch_write(cx, result) }

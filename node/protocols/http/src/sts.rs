@@ -1,4 +1,5 @@
-//! The rule by which others send mail here: encrypted, and to these hosts only (MTA-STS, RFC 8461 §3.2).
+//! Serves the MTA-STS policy (RFC 8461 §3.2), which tells senders to use TLS and only these MX
+//! hosts.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use posthouse_directory::key;
 
 use crate::Context;
 
-/// How long others remember the rule, in seconds.
+/// How long senders cache the policy, in seconds.
 const MAX_AGE: u64 = 7 * 24 * 3600;
 
 pub(crate) fn router(context: Arc<Context>) -> Router {

@@ -1,4 +1,4 @@
-//! How the command line of this machine proves that it may read the node's state folder.
+//! The token with which the local command line proves that it can read the node's state directory.
 
 use std::{
     fs, io,
@@ -10,7 +10,8 @@ use std::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::digest::{SHA256, digest};
 
-/// Lets in who can read a file in the node's state folder. Made anew at every start.
+/// Authenticates any process that can read a file in the node's state directory. A new token is
+/// generated at every start.
 #[derive(Clone)]
 pub struct LocalToken {
     hash: [u8; 32],
@@ -23,10 +24,11 @@ impl std::fmt::Debug for LocalToken {
 }
 
 impl LocalToken {
-    /// Name of the file in the state folder.
+    /// The name of the token file in the state directory.
     pub const FILE: &str = "command-line.token";
 
-    /// Writes a fresh token that only the owner of `folder` can read. Replaces the one before in one step.
+    /// Writes a new token that only the owner of `folder` can read, atomically replacing the
+    /// previous one.
     pub fn create(folder: &Path) -> io::Result<Self> {
         let token = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>());
         let new = folder.join(format!("{}.new", Self::FILE));
@@ -41,17 +43,18 @@ impl LocalToken {
         Ok(Self::from_text(&token))
     }
 
-    /// The token of the node that runs on `folder`, for the `Authorization: Bearer` header.
+    /// Reads the token of the node that uses `folder`, for the `Authorization: Bearer` header.
     pub fn read(folder: &Path) -> io::Result<String> {
         fs::read_to_string(Self::path(folder)).map(|text| text.trim().to_owned())
     }
 
-    /// A token of known text.
+    /// Creates a verifier for a known token.
     pub fn from_text(token: &str) -> Self {
         Self { hash: hash(token) }
     }
 
-    /// Whether `token` is it. Hashes are compared, so the time tells nothing about the token.
+    /// Returns whether `token` matches. Hashes are compared, so the timing reveals nothing about
+    /// the token.
     pub(crate) fn admits(&self, token: &str) -> bool {
         hash(token) == self.hash
     }

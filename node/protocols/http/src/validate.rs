@@ -1,27 +1,27 @@
-//! Bounds of what administrators type.
+//! Validates the length and characters of text that administrators enter.
 
 use crate::Problem;
 
-/// Longest text of one line in bytes.
+/// The maximum size of a single-line value.
 pub(crate) const LINE: usize = 256;
 
-/// Longest text of several lines in bytes.
+/// The maximum size of a multi-line value.
 pub(crate) const TEXT: usize = 4096;
 
-/// Most addresses of an account, targets of an alias, controllers of a source.
+/// The maximum number of addresses of an account, targets of an alias or controllers of a source.
 pub(crate) const LIST: usize = 1000;
 
-/// One line of at most [`LINE`] bytes without control characters.
+/// Validates a single line of at most [`MAX_LINE_BYTES`] bytes without control characters.
 pub(crate) fn line(field: &str, value: &str) -> Result<String, Problem> {
     bounded(field, value, LINE, false)
 }
 
-/// Text of at most [`TEXT`] bytes; line breaks are allowed.
+/// Validates text of at most [`MAX_TEXT_BYTES`] bytes. Line breaks are allowed.
 pub(crate) fn text(field: &str, value: &str) -> Result<String, Problem> {
     bounded(field, value, TEXT, true)
 }
 
-/// A list of at most [`LIST`] lines; empty ones are left out.
+/// Validates a list of at most [`MAX_LIST_LEN`] lines and drops the empty ones.
 pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Problem> {
     if values.len() > LIST {
         return Err(Problem::invalid(field, format!("more than {LIST} entries")));
@@ -33,7 +33,8 @@ pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Probl
         .collect()
 }
 
-/// Text of at most `max` bytes without control characters besides line breaks, where allowed.
+/// Trims and validates text of at most `max` bytes. Control characters are rejected, except for
+/// line breaks and tabs if `allow_line_breaks` is set.
 pub(crate) fn bounded(
     field: &str,
     value: &str,

@@ -1,4 +1,5 @@
-//! JMAP over the same listener: for our pages by their cookie, for other programs by name and password.
+//! Serves JMAP on the same listener. Webmail authenticates with its session cookie, and other
+//! clients with a name and password.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,13 +21,15 @@ use tower_http::{
 
 use crate::{Context, Peer, Problem, access, headers, programs};
 
-/// Names the release in each answer: a page that has been open since before an update offers to load itself anew.
+/// The header that carries the server version, so that a page that was loaded before an update can
+/// offer to reload.
 const RELEASE: HeaderName = HeaderName::from_static("x-posthouse-release");
 
-/// How often the session of an open event source is looked at.
+/// How often the session of an open event source is checked.
 const LOOK: Duration = Duration::from_secs(10);
 
-/// Pages with the answers of `jmap` beside them. Each request to it carries the client's address, and the [`Identity`] of whoever signed on.
+/// Merges the JMAP routes with the web UI. Each authenticated request to `jmap` carries the
+/// client's address and the user's [`Identity`].
 pub fn with_jmap(pages: Router, jmap: Router, context: Arc<Context>) -> Router {
     let jmap = jmap
         .layer(from_fn_with_state(context, identify))
@@ -36,7 +39,8 @@ pub fn with_jmap(pages: Router, jmap: Router, context: Arc<Context>) -> Router {
     pages.merge(jmap)
 }
 
-/// Most files are packed already, and some programs save a download as it comes.
+/// Excludes downloads from compression. Most files are compressed already, and some clients save a
+/// download without decoding it.
 fn is_no_file(_: StatusCode, _: Version, headers: &HeaderMap, _: &Extensions) -> bool {
     !headers.contains_key(header::CONTENT_DISPOSITION)
 }
@@ -49,7 +53,7 @@ async fn identify(
     let peer = request.extensions().get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
     let (basic, sent) = (programs::basic(request.headers()), request.headers());
     let is_browser = sent.contains_key("sec-fetch-site") || sent.contains_key(header::ORIGIN);
-    // browsers add cookies and passwords to whatever another page makes them ask
+    // Browsers attach cookies and passwords to requests that other sites trigger.
     if (is_browser || (basic.is_none() && access::session_token(sent).is_some()))
         && let Err(problem) = headers::check_same_origin(request.method(), request.uri(), sent)
     {
@@ -81,7 +85,8 @@ async fn identify(
         let over = over(context, identity, as_jmap, session);
         return response.map(|body| Body::from_stream(body.into_data_stream().take_until(over)));
     }
-    // a browser would ask its user, beside the page that does
+    // Browsers get no challenge, because they would show their own prompt on top of the sign-in
+    // page.
     if response.status() == StatusCode::UNAUTHORIZED && !is_browser {
         let ask = HeaderValue::from_static(programs::ASK);
         response.headers_mut().insert(header::WWW_AUTHENTICATE, ask);
@@ -89,7 +94,7 @@ async fn identify(
     response
 }
 
-/// Waits until somebody is signed on no longer: no news go to him then.
+/// Resolves when the user's login ends, after which no more push events may be sent.
 async fn over(context: Arc<Context>, identity: Identity, origin: Origin, session: Option<String>) {
     let standing = context.auth.watch(&identity, &origin);
     let left = async {

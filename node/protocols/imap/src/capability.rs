@@ -1,28 +1,24 @@
-//! The one table of capabilities: the greeting, CAPABILITY, ENABLE and the guide are derived from it.
+//! The capability table. The greeting, CAPABILITY, ENABLE and the guide are all derived from it.
 
-/// In which state of a connection a capability is told.
+/// The connection states in which a capability is advertised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// Always.
     Always,
-    /// Only without TLS.
+    /// Only before login on a connection without TLS.
     Clear,
-    /// Only before sign-on.
     Before,
-    /// Only after sign-on.
     After,
 }
 
-/// One capability.
+/// An entry of the capability table.
 #[derive(Clone, Copy, Debug)]
 pub struct CapabilitySpec {
-    /// As it is sent.
+    /// The name as it is sent to the client.
     pub name: &'static str,
-    /// When.
     pub when: When,
-    /// Whether ENABLE takes it (RFC 5161).
+    /// Whether ENABLE accepts the capability (RFC 5161).
     pub can_enable: bool,
-    /// Where it is defined.
+    /// The specification that defines the capability.
     pub rfc: &'static str,
 }
 
@@ -35,7 +31,7 @@ const fn row(
     CapabilitySpec { name, when, can_enable, rfc }
 }
 
-/// All capabilities, besides AUTH= and APPENDLIMIT=, which come from settings.
+/// All capabilities except `AUTH=` and `APPENDLIMIT=`, which depend on settings.
 pub const CAPABILITIES: &[CapabilitySpec] = &[
     row("IMAP4rev2", When::Always, true, "RFC 9051"),
     row("IMAP4rev1", When::Always, false, "RFC 3501"),
@@ -75,32 +71,31 @@ pub const CAPABILITIES: &[CapabilitySpec] = &[
     row("RIGHTS=texk", When::After, false, "RFC 4314"),
 ];
 
-/// Not told while there are nodes that know no shared folders.
+/// Capabilities that are advertised only when all nodes support shared folders.
 const SHARING: [&str; 2] = ["ACL", "RIGHTS=texk"];
 
-/// Not told while there are nodes that cannot.
+/// Capabilities that are advertised only when all nodes support sorting.
 const SORTING: [&str; 5] =
     ["SORT", "SORT=DISPLAY", "ESORT", "THREAD=ORDEREDSUBJECT", "THREAD=REFERENCES"];
 
-/// The state of a connection as far as capabilities depend on it.
+/// The connection state that determines which capabilities are advertised.
 #[derive(Clone, Debug, Default)]
 pub struct Capabilities {
-    /// Under TLS.
+    /// Whether the connection uses TLS.
     pub tls: bool,
-    /// Signed on.
     pub signed_on: bool,
-    /// Mechanisms that are offered now.
+    /// The SASL mechanisms that are currently offered.
     pub mechanisms: Vec<&'static str>,
-    /// Largest message in bytes.
+    /// The maximum message size in bytes.
     pub append_limit: u64,
-    /// All nodes know how to sort.
+    /// Whether all nodes support sorting.
     pub sorts: bool,
-    /// All nodes know shared folders.
+    /// Whether all nodes support shared folders.
     pub shares: bool,
 }
 
 impl Capabilities {
-    /// The list, separated by spaces.
+    /// Returns the advertised capabilities, separated by spaces.
     pub fn text(&self) -> String {
         let told = CAPABILITIES.iter().filter(|spec| match spec.when {
             When::Always => true,

@@ -1,4 +1,5 @@
-//! Bytes to commands and data to responses (RFC 9051 §9). No IO, no state of the connection.
+//! Parses commands and encodes responses (RFC 9051 §9). The codec performs no I/O and holds no
+//! session state.
 
 pub mod acl;
 mod command;
@@ -27,8 +28,8 @@ pub use parse::{BadCommand, parse};
 pub use set::{Ranges, SeqNumber, SequenceSet};
 pub use write::{Code, Writer};
 
-/// Takes any bytes as a client's stream and parses every command in it: the entry of the fuzzer. Panics
-/// where the framer holds more than its limits allow.
+/// Fuzzer entry point: treats arbitrary bytes as client input and parses every command in them.
+/// Panics if the framer buffers more than its limits allow.
 pub fn fuzz_command(bytes: &[u8]) {
     let limits = Limits::after(256 * 1024);
     let most = limits.line + limits.message + limits::LITERALS * limits::LITERAL_AFTER;

@@ -1,6 +1,7 @@
-//! IMAP4rev2 and IMAP4rev1 (RFC 9051, RFC 3501): a view over the mailbox API.
+//! The IMAP4rev2 and IMAP4rev1 server (RFC 9051, RFC 3501), built on the mailbox API.
 //!
-//! [`codec`] turns bytes into commands and data into responses, [`session`] decides, [`serve`] has the sockets.
+//! [`codec`] parses commands and encodes responses, [`session`] executes commands, and [`server`]
+//! handles network I/O.
 #![forbid(unsafe_code)]
 
 pub mod capability;

@@ -1,4 +1,5 @@
-//! The IO shell: sockets, TLS, compression, timeouts. It does what the session decides.
+//! The I/O layer: sockets, TLS, compression and timeouts. The session decides what each command
+//! does.
 
 mod connection;
 mod hub;
@@ -23,36 +24,33 @@ use crate::codec::limits;
 use connection::Connection;
 use hub::Hub;
 
-/// Whether TLS comes first.
+/// How a listener negotiates TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Port 143: in clear until STARTTLS.
+    /// Port 143: plaintext until STARTTLS.
     StartTls,
-    /// Port 993: TLS from the first byte (RFC 8314).
+    /// Port 993: implicit TLS (RFC 8314).
     Tls,
 }
 
-/// What the service stands on.
+/// The dependencies of the IMAP server.
 pub struct Services {
     /// Accounts and settings.
     pub directory: Directory,
-    /// Sign-on.
     pub auth: Authenticator,
-    /// Mailboxes.
     pub stores: Stores,
-    /// Certificate.
+    /// The server certificate.
     pub tls: ServerTls,
-    /// Counts connections.
     pub gate: Gate,
-    /// Clock and randomness.
+    /// The clock and the source of randomness.
     pub env: Environment,
     /// This node's host name, for the greeting.
     pub host: String,
-    /// Where the source code of this server can be had, for ID (AGPL-3.0 §13).
+    /// The URL of this server's source code, which ID reports (AGPL-3.0 §13).
     pub source: String,
 }
 
-/// What all connections share.
+/// The state shared by all IMAP connections.
 pub struct Context {
     pub(crate) services: Services,
     pub(crate) hub: Arc<Hub>,
@@ -61,24 +59,25 @@ pub struct Context {
     pub(crate) rounds: idle::Rounds,
 }
 
-/// Memory for large messages is counted in units of so many bytes.
+/// The number of bytes that one permit of the APPEND memory semaphore represents.
 pub(crate) const MEMORY_UNIT: usize = 1024;
 
-/// How long connections may take to say good bye when the node stops.
+/// The time that connections have to close when the node shuts down.
 const GOOD_BYE: Duration = Duration::from_secs(5);
 
 impl Context {
-    /// Starts watching the store and the directory for all sessions. Within a tokio runtime.
+    /// Creates the context and starts watching store events for all sessions. Must be called within
+    /// a tokio runtime.
     pub fn new(services: Services) -> Arc<Self> {
         Self::with_waits(services, limits::Waits::STANDARD)
     }
 
-    /// [`Context::new`] with other patience.
+    /// Like [`ImapContext::new`], with custom timeouts.
     pub fn with_waits(services: Services, waits: limits::Waits) -> Arc<Self> {
         Self::with_rounds(services, waits, limits::STILL_HERE)
     }
 
-    /// [`Context::with_waits`] where clients in IDLE hear something more often.
+    /// Like [`ImapContext::with_timeouts`], with a custom IDLE keepalive interval.
     pub fn with_rounds(
         services: Services,
         waits: limits::Waits,
@@ -91,7 +90,8 @@ impl Context {
     }
 }
 
-/// Serves connections until `stop`, then tells every client and waits a little for them.
+/// Accepts connections until `stop` is cancelled. Every client then receives BYE, and the function
+/// waits briefly for the connections to close.
 pub async fn serve(
     listener: TcpListener,
     mode: Mode,
@@ -109,7 +109,7 @@ pub async fn serve(
                 tasks.spawn(connection(stream, mode, context.clone(), stop.clone()));
             }
             Err(error) => {
-                // such as no file handles left: some may come back
+                // The error may be transient, for example a shortage of file descriptors.
                 tracing::warn!(target: "warning", %error, "IMAP connection not accepted");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
@@ -136,7 +136,7 @@ async fn connection(stream: TcpStream, mode: Mode, context: Arc<Context>, stop: 
         }
     };
     metrics::counter!("posthouse_imap_connections_total").increment(1);
-    // answers are small and waited for
+    // Responses are small and the client waits for them, so Nagle's algorithm is disabled.
     let _ = stream.set_nodelay(true);
     let (address, context) = (peer.ip(), context.clone());
     if let Some(mut connection) = Connection::open(stream, address, mode, context, pass).await {

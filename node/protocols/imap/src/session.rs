@@ -1,6 +1,8 @@
-//! What commands do: decisions over the mailbox API, without sockets, clocks or knowledge of passwords.
+//! Executes commands against the mailbox API. This module has no access to sockets, clocks or
+//! passwords.
 //!
-//! A session asks its [`Port`] and writes to its [`Wire`]; tests hand in a store and a vector.
+//! A session sends requests to its [`SessionBackend`] and writes responses to a [`ResponseStream`].
+//! Tests substitute an in-memory store and a vector.
 
 mod acl;
 mod carry;
@@ -40,23 +42,24 @@ use crate::{
     codec::{Code, Command, StatusItem, Tagged},
 };
 
-/// The mailbox that is there in any case, and in any letters.
+/// The mailbox that always exists. Its name is case-insensitive.
 const INBOX: &str = "INBOX";
 
-/// What a session needs from outside.
+/// The services that a session depends on.
 pub trait Port: Send + Sync {
-    /// Asks the store.
+    /// Sends a request to the store.
     fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
-    /// The present time, for INTERNALDATE.
+    /// Returns the current time, for INTERNALDATE.
     fn now(&self) -> Timestamp;
-    /// Asks a store that the session can do without: a new leader is not waited for long.
+    /// Sends a request that the session can do without, and waits only briefly for a new leader.
     fn call_briefly(
         &self,
         request: Request,
     ) -> impl Future<Output = Result<Response, StoreError>> + Send {
         self.call(request)
     }
-    /// Asks the store to remove messages that have just been put into this folder of another mailbox.
+    /// Sends a request that removes messages which were just copied to the named folder of another
+    /// mailbox.
     fn call_moved(
         &self,
         request: Request,
@@ -64,67 +67,55 @@ pub trait Port: Send + Sync {
     ) -> impl Future<Output = Result<Response, StoreError>> + Send {
         self.call(request)
     }
-    /// The client has said its name and version.
+    /// Records the client name and version from the ID command.
     fn is_called(&self, _program: String) {}
-    /// Who shares what with whom; without it nobody does.
+    /// Returns the directory, which records who shares which folders. Without a directory, nothing
+    /// is shared.
     fn directory(&self) -> Option<&Directory> {
         None
     }
-    /// Writes down what a member of a shared mailbox has done.
+    /// Records an action by a member of a shared mailbox.
     fn note(&self, _: MailboxId, _: Deed) -> impl Future<Output = ()> + Send {
         async {}
     }
 }
 
-/// How a client wants to sign on.
+/// The arguments of a login attempt.
 #[derive(PartialEq)]
 pub enum SignOn {
     /// LOGIN.
-    Password {
-        /// As sent.
-        user: String,
-        /// As sent.
-        password: String,
-    },
+    Password { user: String, password: String },
     /// AUTHENTICATE.
     Sasl {
-        /// As sent.
         mechanism: String,
-        /// In base64.
+        /// The initial response, in base64.
         initial: Option<Vec<u8>>,
     },
 }
 
-/// What the shell has to do after a command.
+/// The action that the connection must take after a command.
 pub enum Flow {
     /// Read the next command.
     Next,
-    /// A TLS handshake.
+    /// Perform the TLS handshake.
     StartTls,
-    /// Compress from here on.
+    /// Enable compression.
     Compress,
-    /// Verify, then call [`Session::signed_on`] and answer `tag`.
-    SignOn {
-        /// Tag to answer.
-        tag: String,
-        /// How.
-        how: SignOn,
-    },
-    /// Tell changes until the client sends DONE, then answer `tag`.
-    Idle {
-        /// Tag to answer.
-        tag: String,
-    },
+    /// Authenticate the client, call [`ImapSession::set_authenticated`] and send the tagged
+    /// response.
+    SignOn { tag: String, how: SignOn },
+    /// Report changes until the client sends DONE, then send the tagged response.
+    Idle { tag: String },
     /// Close the connection.
     Close,
 }
 
-/// Facts that the session tells about the server.
+/// The information about the server that a session reports to the client.
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
-    /// Where the source code of this server can be had (AGPL-3.0 §13).
+    /// The URL of this server's source code (AGPL-3.0 §13).
     pub source: String,
-    /// Capabilities in the present state.
+    /// The capabilities in the current state.
     pub capabilities: Capabilities,
 }
 
@@ -136,19 +127,19 @@ struct Enabled {
     qresync: bool,
 }
 
-/// One client's session.
+/// The protocol state of one IMAP client.
 pub struct Session<P> {
     port: P,
     facts: Facts,
     mailbox: Option<MailboxId>,
-    /// Who has signed on, if the mailbox is somebody else's.
+    /// The user who logged in, if the mailbox belongs to another account.
     acting: Option<AccountId>,
     selected: Option<View>,
     enabled: Enabled,
     compressed: bool,
 }
 
-/// In which state a command may come (RFC 9051 §3).
+/// The state in which a command is valid (RFC 9051 §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Need {
     Nothing,
@@ -178,7 +169,8 @@ const fn need(command: &Command) -> Need {
     }
 }
 
-/// Whether changes may be told before the answer: not EXPUNGE while the client counts (RFC 9051 §7.5.1).
+/// Returns whether mailbox updates may precede the tagged response. EXPUNGE must not be sent while
+/// the client relies on sequence numbers (RFC 9051 §7.5.1).
 const fn may_sync(command: &Command) -> bool {
     !matches!(
         command,
@@ -192,7 +184,7 @@ const fn may_sync(command: &Command) -> bool {
     )
 }
 
-/// A refusal is a failure.
+/// Converts a refusal by the store into an error.
 fn answered(response: Response) -> Result<Response, Fail> {
     match response {
         Response::Refused(refusal) => Err(refusal.into()),
@@ -201,7 +193,7 @@ fn answered(response: Response) -> Result<Response, Fail> {
 }
 
 impl<P: Port> Session<P> {
-    /// A session of a connection that is just open.
+    /// Creates a session in the not authenticated state.
     pub fn new(port: P, facts: Facts) -> Self {
         let enabled = Enabled::default();
         Self {
@@ -215,45 +207,45 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// Capabilities, to be kept up to date.
+    /// Returns the capabilities, which the connection keeps up to date.
     pub fn capabilities(&mut self) -> &mut Capabilities {
         &mut self.facts.capabilities
     }
 
-    /// What the session asks.
     pub fn port(&self) -> &P {
         &self.port
     }
 
-    /// Whose mailbox, once signed on.
+    /// Returns the mailbox that the client is logged in to, if any.
     pub fn mailbox(&self) -> Option<MailboxId> {
         self.mailbox
     }
 
-    /// The selected folder, and whose it is.
+    /// Returns the selected folder and the mailbox that contains it.
     pub fn selected(&self) -> Option<(MailboxId, FolderId)> {
         self.selected.as_ref().map(|view| (view.mailbox, view.folder.id))
     }
 
-    /// Something may have changed in the selected folder.
+    /// Notes that the selected folder may have changed.
     pub fn touch(&mut self) {
         if let Some(view) = &mut self.selected {
             view.dirty = true;
         }
     }
 
-    /// The client has proven who it is.
+    /// Moves the session to the authenticated state.
     pub fn signed_on(&mut self, mailbox: MailboxId) {
         self.mailbox = Some(mailbox);
         self.facts.capabilities.signed_on = true;
     }
 
-    /// It is somebody else who has signed on for this mailbox.
+    /// Records that a user other than the owner logged in to this mailbox.
     pub fn acted_by(&mut self, person: AccountId) {
         self.acting = Some(person);
     }
 
-    /// Does a command and answers it, unless the shell has to.
+    /// Executes a command and writes its response, unless the returned action leaves the response
+    /// to the connection.
     pub async fn run<W: Wire>(&mut self, tagged: Tagged, out: &mut Out<W>) -> Result<Flow, Closed> {
         let Tagged { tag, command } = tagged;
         let sync = may_sync(&command);
@@ -267,14 +259,16 @@ impl<P: Port> Session<P> {
         if matches!(flow, Flow::SignOn { .. } | Flow::Idle { .. }) && done.is_ok() {
             return Ok(flow);
         }
-        // what a command did it has done, whatever becomes of telling the changes: a client that hears NO does it again
+        // A command that took effect gets OK even if reporting the changes fails, because a client
+        // repeats a command after NO.
         let (done, told) = match done {
             Ok(reply) if sync => (Ok(reply), self.sync(out).await),
             other => (other, Ok(())),
         };
         let fail = match done {
             Ok(mut reply) => {
-                // RFC 7162 §3.1: whoever begins to use modseqs hears where the selected mailbox is
+                // The first command that enables CONDSTORE reports the HIGHESTMODSEQ of the
+                // selected mailbox (RFC 7162 §3.1).
                 if let Some(code) = self.told_up_to()
                     && self.enabled.condstore
                     && !tells_modseq
@@ -297,12 +291,14 @@ impl<P: Port> Session<P> {
         Ok(flow)
     }
 
-    /// Up to where the client has been told everything: what it asks from next time (RFC 7162 §3.2.7, RFC 6851 §4.4).
+    /// Returns the HIGHESTMODSEQ code with the modseq up to which all changes have been reported.
+    /// The client resynchronises from that value (RFC 7162 §3.2.7, RFC 6851 §4.4).
     fn told_up_to(&self) -> Option<String> {
         self.selected.as_ref().map(|view| format!("HIGHESTMODSEQ {}", view.modseq.max(1)))
     }
 
-    /// Whether changes that could not be told can be told at the next occasion; if so they will be.
+    /// Returns whether changes that could not be reported can be reported later, and if so
+    /// schedules another attempt.
     fn can_wait(&mut self, fail: &Fail) -> bool {
         let can = !matches!(fail, Fail::Bye(_) | Fail::Closed);
         if can {
@@ -317,7 +313,7 @@ impl<P: Port> Session<P> {
             Need::NotSignedOn if signed_on => Err(Fail::bad("already signed on")),
             Need::SignedOn | Need::Selected if !signed_on => Err(Fail::bad("sign on first")),
             Need::Selected if self.selected.is_none() => Err(Fail::bad("select a mailbox first")),
-            // who may not stay may leave
+            // A user who has lost access to the folder may still close it.
             Need::Selected => match (self.check_rights(), command) {
                 (Err(_), Command::Close | Command::Unselect) => Ok(()),
                 (checked, _) => checked,
@@ -339,7 +335,8 @@ impl<P: Port> Session<P> {
                 out.writer.untagged(format_args!("CAPABILITY {text}"));
                 Ok(Reply::ok())
             }
-            // whoever asks hears what was acknowledged before, even if word of it has not come here yet
+            // A polling client must see all changes acknowledged so far, even if their notification
+            // has not reached this node yet.
             Command::Noop | Command::Check => {
                 self.touch();
                 Ok(Reply::ok())
@@ -404,7 +401,8 @@ impl<P: Port> Session<P> {
         command: Command,
         out: &mut Out<W>,
     ) -> Result<Reply, Fail> {
-        // what is rare and large is boxed: every connection carries the largest of these
+        // Large futures of rare commands are boxed, because every connection reserves memory for
+        // the largest future here.
         match command {
             Command::Select(select) => self.select(select, out).await,
             Command::Create { mailbox, purpose } => Box::pin(self.create(&mailbox, purpose)).await,
@@ -465,7 +463,7 @@ impl<P: Port> Session<P> {
         self.mailbox.ok_or(Fail::bad("sign on first"))
     }
 
-    /// Who has signed on.
+    /// Returns the account of the user who logged in.
     fn person(&self) -> Result<AccountId, Fail> {
         Ok(self.acting.unwrap_or(AccountId(self.owner()?.0)))
     }
@@ -474,7 +472,7 @@ impl<P: Port> Session<P> {
         self.selected.as_mut().ok_or(Fail::bad("select a mailbox first"))
     }
 
-    /// The selected folder, and the mailbox that it is in.
+    /// Returns the selected folder and its mailbox, or an error if no folder is selected.
     fn place(&self) -> Result<(MailboxId, FolderId), Fail> {
         self.selected().ok_or(Fail::bad("select a mailbox first"))
     }
@@ -483,7 +481,8 @@ impl<P: Port> Session<P> {
         answered(self.port.call(request).await?)
     }
 
-    /// Asks for what the store may have to read the whole folder for: as often as it takes, while the client is there.
+    /// Sends a request for which the store may have to read the whole folder. Repeats the request
+    /// until it completes or the client disconnects.
     async fn ask_patiently<W: Wire>(
         &self,
         request: &Request,
@@ -502,10 +501,11 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// A mailbox name as the store knows it. A delimiter at the end, the beginning or next to another one is nothing: it only says
-    /// that folders may come below (RFC 9051 §6.3.4), and clients send such names in any command.
+    /// Converts a mailbox name to the form that the store uses. Leading, trailing and repeated
+    /// delimiters are dropped: a trailing one only declares that child folders may follow
+    /// (RFC 9051 §6.3.4), and clients send such names in any command.
     fn name(&self, sent: &str) -> Result<String, Fail> {
-        // UTF-8 of a client that has not enabled it is UTF-8 all the same
+        // A non-ASCII name is treated as UTF-8 even if the client has not enabled UTF-8.
         let name = if self.enabled.utf8 || !sent.is_ascii() {
             Some(sent.to_owned())
         } else {

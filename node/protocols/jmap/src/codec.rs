@@ -1,4 +1,5 @@
-//! Requests and the forms that all methods share. No IO, no clock.
+//! Request parsing and the structures that all methods share. This module performs no I/O and does
+//! not read the clock.
 
 mod date;
 mod error;
@@ -20,7 +21,8 @@ pub use standard::{Changes, Comparator, Get, Query, Set, SetAnswer, Window, argu
 /// A JSON object.
 pub type Object = serde_json::Map<String, serde_json::Value>;
 
-/// Reads any bytes as a request, and follows its references and patches as if each call were answered with its arguments.
+/// Fuzz target. Parses arbitrary bytes as a request, then resolves its result references and
+/// applies its patches as if each call returned its own arguments.
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     let Ok(request) = Request::read(bytes) else { return };

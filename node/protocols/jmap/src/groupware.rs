@@ -1,4 +1,5 @@
-//! Calendars, tasks, notes and contacts: what DAV serves too, by the same planner.
+//! JMAP methods for calendars, tasks, notes and contacts. They use the same calendar service as
+//! CalDAV and CardDAV.
 
 mod cards;
 mod changes;
@@ -106,7 +107,7 @@ fn of_account(account: &Account) -> Vec<(&'static str, Value)> {
 impl From<Fault> for MethodError {
     fn from(fault: Fault) -> Self {
         match fault {
-            // it went at this moment
+            // The folder was deleted concurrently.
             Fault::Refused(Refusal::NoSuchFolder) => Self::new("serverUnavailable", "try again"),
             Fault::Refused(refusal) => refusal.into(),
             Fault::TooMuch => Self::new("requestTooLarge", "the answer would be too large"),
@@ -147,7 +148,7 @@ impl From<posthouse_groupware::js::Unfit> for SetError {
     }
 }
 
-/// Refuses who may not do so much.
+/// Fails with `forbidden` unless the viewer has at least `access` to the folder.
 fn need(place: &posthouse_calendar::Place, access: Access) -> Result<(), SetError> {
     match place.allows(access) {
         true => Ok(()),

@@ -1,7 +1,8 @@
-//! JMAP (RFC 8620): mail, calendars and contacts for our own pages and for other programs.
+//! JMAP server (RFC 8620): mail, calendars and contacts for the web UI and other clients.
 //!
-//! [`codec`] reads requests and knows the forms that all methods share; [`router`] answers over the mailbox store. Each area is a table of
-//! methods: `mail`, `sending` and `groupware`.
+//! [`codec`] parses requests and defines the structures that all methods share. [`router`] serves
+//! requests from the mailbox store. The methods are registered in three groups: `mail`, `sending`
+//! and `groupware`.
 #![forbid(unsafe_code)]
 
 pub mod codec;

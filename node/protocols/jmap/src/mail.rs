@@ -1,4 +1,4 @@
-//! Folders, messages, conversations and blobs (RFC 8621).
+//! JMAP methods for mailboxes (folders), emails, threads and blobs (RFC 8621).
 
 mod adding;
 pub(crate) mod blobs;
@@ -80,12 +80,12 @@ pub(crate) const AREA: Area = Area {
     },
 };
 
-/// Rooms have a calendar only.
+/// Returns whether the account has mail. Rooms have only a calendar.
 fn has_mail(account: &Account) -> bool {
     account.owner.user().is_some() || account.owner.is_public()
 }
 
-/// Bytes of the largest message, and of the largest upload.
+/// Returns the maximum size in bytes of a message, which also limits uploads.
 fn most_bytes(context: &Context) -> usize {
     usize::try_from(context.directory.integer(key::SMTP_MAX_MESSAGE)).unwrap_or(usize::MAX)
 }
@@ -95,7 +95,7 @@ fn of_account(context: &Context, _: &Viewer, account: &Account) -> Vec<(&'static
         "maxMailboxesPerEmail": 1,
         "maxMailboxDepth": mailbox_set::MAX_DEPTH,
         "maxSizeMailboxName": mailbox_set::MAX_NAME,
-        // base64 makes 78 bytes of 57, and there is text besides
+        // Base64 expands 57 bytes to 78, and the message also needs space for its text.
         "maxSizeAttachmentsPerEmail": most_bytes(context) / 100 * 72,
         "emailQuerySortOptions": filter::ORDERS,
         "mayCreateTopLevelMailbox": account.access(posthouse_store::FolderId(Share::ALL)) == Some(Access::Own),
@@ -119,7 +119,7 @@ async fn states(
     }
     let mail = Mail::open(context, viewer, account).await?;
     let now = mail.emails.folders().await?;
-    // it grows with every message that comes into a folder
+    // The sum increases whenever a message is added to a folder.
     let arrived: u64 = now.value.iter().map(|one| u64::from(one.folder.uid_next)).sum();
     Ok(vec![
         ("Mailbox", mail.folders_state(now.folders_state)),
@@ -129,7 +129,7 @@ async fn states(
     ])
 }
 
-/// Reads any bytes as a message, and tells and shows all of it.
+/// Fuzz target. Parses arbitrary bytes as a message, computes all of its properties and renders it.
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     use message::properties::{Room, Teller, Wishes};

@@ -1,4 +1,5 @@
-//! Identities, sending, out of office, rules, quota and principals.
+//! JMAP methods for identities, submission, vacation responses, Sieve scripts, quotas, principals
+//! and preferences.
 
 mod envelope;
 mod identity;
@@ -31,7 +32,7 @@ const QUOTA: &str = "urn:ietf:params:jmap:quota";
 const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
 const OWN: &str = "urn:posthouse:jmap";
-/// The id of a record of which there is one.
+/// The id of a type that has exactly one record.
 const SINGLETON: &str = "singleton";
 
 macro_rules! methods {
@@ -122,7 +123,8 @@ fn sends_in(context: &Context, viewer: &Viewer, account: &Account) -> bool {
     account.is_own() || context.directory.acts_for(viewer.id(), account.owner.id)
 }
 
-/// How full a mailbox is tells something of all its folders.
+/// Returns whether the viewer may see the quota. Usage reveals information about all folders, so it
+/// requires full access to the mailbox.
 fn has_quota(account: &Account) -> bool {
     account.opened.as_ref().is_none_or(|opened| opened.access(Share::ALL) == Some(Access::Own))
 }
@@ -156,7 +158,7 @@ async fn states(
     Ok(all)
 }
 
-/// Of few records, the same on each node.
+/// Returns a state string that is a hash of a small set of records. It is the same on every node.
 fn state_of(records: &[Value]) -> String {
     let mut hasher = blake3::Hasher::new();
     for record in records {
@@ -165,7 +167,7 @@ fn state_of(records: &[Value]) -> String {
     hasher.finalize().to_hex()[..16].to_owned()
 }
 
-/// `/get` of a type with few records.
+/// Implements `/get` for a type with few records.
 fn get_among(arguments: &Object, properties: &[&str], records: Vec<Value>) -> Answer {
     let get = Get::read(arguments)?;
     get.check(properties)?;
@@ -180,7 +182,7 @@ fn singleton() -> SetError {
     SetError::new("singleton", "there is one, and it is only changed")
 }
 
-/// A patch or a new record says nothing but this.
+/// Rejects a patch or a new record that has a property outside `properties`.
 fn only(properties: &[&str], record: &Object) -> Result<(), SetError> {
     match record.keys().find(|name| !properties.contains(&name.as_str())) {
         Some(other) => Err(SetError::invalid(other, "there is no such property to set")),
@@ -188,7 +190,7 @@ fn only(properties: &[&str], record: &Object) -> Result<(), SetError> {
     }
 }
 
-/// A text; empty where there is none.
+/// Returns a string property, or an empty string if the property is absent or null.
 fn text_of<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
     match record.get(name) {
         None | Some(Value::Null) => Ok(""),
@@ -196,7 +198,7 @@ fn text_of<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
     }
 }
 
-/// Changes the directory in the viewer's name.
+/// Applies a directory change on behalf of the viewer.
 async fn keep(call: &Call, change: Change) -> Result<(), SetError> {
     let kept = call.context.directory.change(call.viewer.actor(), change).await;
     kept.map_err(|error| match error {

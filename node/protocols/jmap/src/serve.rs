@@ -1,6 +1,7 @@
-//! Answers over the mailbox store.
+//! The JMAP HTTP server, which serves requests from the mailbox store.
 //!
-//! The listener and the sign-on are somebody else's. What comes here carries an [`Identity`], or is asked for one.
+//! The caller provides the listener and authentication. A request must carry an [`Identity`]
+//! extension, or it is rejected with status 401.
 
 mod account;
 mod api;
@@ -31,39 +32,38 @@ pub(crate) use account::{Account, Viewer};
 pub(crate) use area::{Area, Method, States};
 pub(crate) use call::{Answer, Call};
 
-/// Level of the cluster from which on JMAP is served.
+/// The minimum cluster level at which JMAP is served.
 const LEVEL: u32 = 11;
 
-/// What is needed of the rest of the node.
+/// The node services that the JMAP server depends on.
 pub struct Context {
-    /// Who is in the domain, and what is shared with whom.
+    /// The directory of accounts and shares.
     pub directory: Directory,
-    /// Where mail, calendars and address books are.
+    /// The stores that hold mail, calendars and address books.
     pub stores: Stores,
-    /// Clock and randomness.
+    /// The clock and the random number source.
     pub env: Environment,
-    /// What this host calls itself.
+    /// The host name of this node.
     pub host: String,
-    /// Calendars and address books.
+    /// The service for calendars and address books.
     pub planner: Arc<Planner>,
-    /// Takes the mail that users send.
+    /// Accepts the messages that users submit.
     pub post: Arc<dyn posthouse_store::PostOffice>,
-    /// What all requests have in common.
     pub shared: Shared,
-    /// For pictures that mail names.
+    /// Fetches the remote images that messages refer to.
     pub web: Arc<dyn crate::Web>,
 }
 
-/// What is remembered from one request to the next.
+/// The state that is shared between requests.
 #[derive(Default)]
 pub struct Shared {
     pub(crate) turns: turns::Turns,
 }
 
-/// Where a request comes from: an extension of it, beside the [`Identity`].
+/// The client's IP address. It is passed as a request extension, like the [`Identity`].
 pub type Client = IpAddr;
 
-/// Everything below `/jmap/`, and what leads there.
+/// Returns the router for `/jmap/` and `/.well-known/jmap`.
 pub fn router(context: Arc<Context>) -> Router {
     let mut router = Router::new()
         .route("/.well-known/jmap", get(session::answer))
@@ -76,7 +76,7 @@ pub fn router(context: Arc<Context>) -> Router {
     router.route_layer(from_fn_with_state(context.stores.clone(), at_level)).with_state(context)
 }
 
-/// The names of all methods, for tests that must leave none out.
+/// Returns the names of all methods, for tests that must cover every method.
 #[doc(hidden)]
 pub fn methods() -> Vec<&'static str> {
     area::ALL.iter().flat_map(|area| area.methods).map(|method| method.name).collect()
@@ -90,7 +90,7 @@ async fn at_level(stores: axum::extract::State<Stores>, request: Request, next: 
     next.run(request).await
 }
 
-/// An answer with problem details (RFC 7807).
+/// Builds a response with a problem details body (RFC 7807).
 pub(crate) fn problem(status: StatusCode, detail: &str) -> Response {
     let body = json!({ "type": "about:blank", "status": status.as_u16(), "detail": detail });
     (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response()

@@ -1,4 +1,5 @@
-//! `(anr=text)`: what Active Directory makes of a name that somebody types (MS-ADTS §3.1.1.3.1.3.5).
+//! Ambiguous name resolution, `(anr=text)`, as Active Directory implements it
+//! (MS-ADTS §3.1.1.3.1.3.5).
 
 use ldap3_proto::proto::{LdapFilter, LdapSubstringFilter};
 use posthouse_directory::name::search_form;
@@ -9,7 +10,7 @@ use crate::{
     tree::Tree,
 };
 
-/// The text, if it is such an item.
+/// Returns the normalised search text if the filter is an ANR item.
 pub(crate) fn ambiguous(filter: &LdapFilter) -> Option<String> {
     let (name, text) = match filter {
         LdapFilter::Equality(name, text) | LdapFilter::Approx(name, text) => (name, text),
@@ -23,11 +24,12 @@ pub(crate) fn ambiguous(filter: &LdapFilter) -> Option<String> {
         .then(|| search_form(&octets::as_text(text)))
 }
 
-/// Most words of a name that are taken apart.
+/// The maximum number of words that are considered when splitting a name.
 const MAX_WORDS: usize = 8;
 
-/// Those whose name or address begins with the text; of several words, whose given name begins with the first ones and the
-/// surname with the others, or the other way round. After a further `=` the whole must be equal.
+/// Expands an ANR search into a filter for entries whose name or address starts with the text. Text
+/// with several words is also split into a given name prefix and a surname prefix, in both orders.
+/// A leading `=` requests exact matches.
 pub(crate) fn names_of(text: &str, tree: &Tree) -> Filter {
     let (text, whole) = match text.strip_prefix('=') {
         Some(text) => (text.trim_start(), true),

@@ -1,27 +1,26 @@
-//! Elements of BER as LDAP uses it (RFC 4511 §5.1): definite lengths only, identifiers of one octet.
+//! The subset of BER that LDAP uses (RFC 4511 §5.1): definite lengths and single-octet identifiers.
 
-/// Deepest nesting of elements. A filter of depth `n` needs `n` + 4.
+/// The maximum nesting depth. A filter of depth `n` needs `n` + 4.
 pub(crate) const MAX_DEPTH: usize = 64;
-/// Most elements of one message.
+/// The maximum number of elements in one message.
 pub(crate) const MAX_ELEMENTS: usize = 8_192;
 
-/// Why bytes are no elements that are taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BerError {
-    /// An indefinite, negative, overlong or wrong length, or a long identifier.
+    /// A length is indefinite, negative, overlong or wrong, or an identifier has several octets.
     Malformed,
-    /// Nested too deeply, or too many.
+    /// The elements are nested too deeply or are too numerous.
     TooComplex,
 }
 
-/// An element's identifier octet, the length of its header and of its content.
+/// The identifier octet of an element, and the lengths of its header and contents.
 pub(crate) struct Header {
     pub(crate) tag: u8,
     pub(crate) header: usize,
     pub(crate) content: usize,
 }
 
-/// Reads a header; `None` if bytes are missing. Lengths go up to 2^31 - 1.
+/// Parses a header, or returns `None` if it is incomplete. The maximum length is 2^31 - 1.
 pub(crate) fn header(bytes: &[u8]) -> Result<Option<Header>, BerError> {
     let Some(&tag) = bytes.first() else { return Ok(None) };
     if tag & 0x1F == 0x1F {
@@ -43,7 +42,8 @@ pub(crate) fn header(bytes: &[u8]) -> Result<Option<Header>, BerError> {
     }
 }
 
-/// A complete element at the beginning of `bytes`: its header, its content, and what follows it.
+/// Splits the complete element at the start of `bytes` into its header, its contents and the
+/// remaining bytes.
 pub(crate) fn element(bytes: &[u8]) -> Result<(Header, &[u8], &[u8]), BerError> {
     let found = header(bytes)?.ok_or(BerError::Malformed)?;
     let end = found.header + found.content;
@@ -53,7 +53,8 @@ pub(crate) fn element(bytes: &[u8]) -> Result<(Header, &[u8], &[u8]), BerError> 
     }
 }
 
-/// Walks over all elements with a stack of ends instead of recursion.
+/// Checks the structure, depth and number of all elements. It uses a stack of end offsets instead
+/// of recursion.
 pub(crate) fn bounded(bytes: &[u8]) -> Result<(), BerError> {
     let mut ends = [0usize; MAX_DEPTH];
     let (mut depth, mut at, mut count) = (0, 0, 0);
@@ -79,7 +80,7 @@ pub(crate) fn bounded(bytes: &[u8]) -> Result<(), BerError> {
     Ok(())
 }
 
-/// The elements within another one, one after the other.
+/// Reads the children of a constructed element in order.
 pub(crate) struct Elements<'a>(&'a [u8]);
 
 impl<'a> Elements<'a> {
@@ -87,7 +88,8 @@ impl<'a> Elements<'a> {
         Self(content)
     }
 
-    /// Those within the one element with this identifier that `bytes` are.
+    /// Returns a reader for the children of `bytes`, which must be exactly one element with this
+    /// tag.
     pub(crate) fn within(bytes: &'a [u8], tag: u8) -> Option<Self> {
         let mut outer = Self(bytes);
         let content = outer.take(tag)?;
@@ -98,7 +100,7 @@ impl<'a> Elements<'a> {
         self.0.is_empty()
     }
 
-    /// The content of the next one, if it has this identifier.
+    /// Returns the contents of the next element if it has this tag.
     pub(crate) fn take(&mut self, tag: u8) -> Option<&'a [u8]> {
         let (found, content, rest) = element(self.0).ok()?;
         (found.tag == tag).then(|| {
@@ -107,7 +109,7 @@ impl<'a> Elements<'a> {
         })
     }
 
-    /// The whole of the next one.
+    /// Returns the next element, including its header.
     pub(crate) fn take_any(&mut self) -> Option<&'a [u8]> {
         let (_, _, rest) = element(self.0).ok()?;
         let whole = self.0.get(..self.0.len() - rest.len())?;
@@ -115,7 +117,7 @@ impl<'a> Elements<'a> {
         Some(whole)
     }
 
-    /// INTEGER or ENUMERATED.
+    /// Reads an INTEGER or ENUMERATED.
     pub(crate) fn integer(&mut self, tag: u8) -> Option<i64> {
         let content = self.take(tag)?;
         let first = *content.first()?;
@@ -123,13 +125,13 @@ impl<'a> Elements<'a> {
         (content.len() <= 8).then(|| content.iter().fold(start, |n, b| n << 8 | i64::from(*b)))
     }
 
-    /// Text in UTF-8.
+    /// Reads a UTF-8 string.
     pub(crate) fn text(&mut self, tag: u8) -> Option<String> {
         String::from_utf8(self.take(tag)?.to_vec()).ok()
     }
 }
 
-/// An element.
+/// Encodes an element.
 pub(crate) fn write(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = u32::try_from(content.len()).unwrap_or(u32::MAX).to_be_bytes();
     match content.len() {
@@ -138,7 +140,7 @@ pub(crate) fn write(tag: u8, content: &[u8]) -> Vec<u8> {
     }
 }
 
-/// INTEGER or ENUMERATED, not negative.
+/// Encodes a non-negative INTEGER or ENUMERATED.
 pub(crate) fn write_integer(tag: u8, value: u32) -> Vec<u8> {
     let bytes = [&[0][..], &value.to_be_bytes()].concat();
     let skip = bytes.windows(2).take_while(|pair| pair[0] == 0 && pair[1] < 0x80).count();

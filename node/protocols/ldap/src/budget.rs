@@ -1,4 +1,5 @@
-//! How much of the address book one user may read in a while, so that a stolen password does not bring the whole of it.
+//! Per-user rate limits, which prevent a stolen password from being used to download the whole
+//! address book.
 
 use std::{
     collections::HashMap,
@@ -8,23 +9,22 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_directory::{AccountId, Directory, key};
 
-/// Users that are counted at a time before those whose time is over are forgotten.
+/// The number of tracked users at which expired windows are removed.
 const TIDY: usize = 10_000;
-/// Steps that a search may take on average. One alone may take more, but not again and again.
+/// The average cost allowed per search. A single search may cost more, but not repeatedly.
 const STEPS_OF_ONE: u64 = 100_000;
 
-/// What one user may do; 0 is unlimited.
+/// The limits for one user in one window. 0 means unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Allowance {
     pub(crate) window: Duration,
     pub(crate) searches: u64,
     pub(crate) entries: u64,
-    /// As [`crate::steps`] counts them.
+    /// The total search cost, in the units of [`crate::steps`].
     pub(crate) steps: u64,
 }
 
 impl Allowance {
-    /// As the settings have it.
     pub(crate) fn of(directory: &Directory) -> Self {
         let searches = directory.integer(key::LDAP_USER_SEARCHES);
         Self {
@@ -36,12 +36,12 @@ impl Allowance {
     }
 }
 
-/// A user has had all that the settings allow for now.
+/// A user has reached a rate limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Spent {
-    /// For the user.
+    /// The diagnostic message for the client.
     pub(crate) text: String,
-    /// Whether it is the first time in this window: that is logged.
+    /// Whether this is the first rejection in the window. Only the first is logged.
     pub(crate) first: bool,
 }
 
@@ -53,7 +53,7 @@ struct Window {
     told: bool,
 }
 
-/// Counts of everybody who searches on this node.
+/// The usage of every user who searches on this node.
 #[derive(Default)]
 pub(crate) struct Budget(Mutex<HashMap<AccountId, Window>>);
 
@@ -83,7 +83,6 @@ impl Budget {
         look(window)
     }
 
-    /// Counts one search.
     pub(crate) fn search(
         &self,
         account: AccountId,
@@ -103,7 +102,7 @@ impl Budget {
         })
     }
 
-    /// Counts steps that were taken; whether there are more.
+    /// Adds the cost of completed work. Returns an error if the user's allowance is used up.
     pub(crate) fn steps(
         &self,
         account: AccountId,
@@ -117,7 +116,8 @@ impl Budget {
         })
     }
 
-    /// Counts entries that are to be sent: how many of them may be, and why not more.
+    /// Charges the entries that are about to be sent. Returns how many may be sent, and an error if
+    /// that is fewer than requested.
     pub(crate) fn entries(
         &self,
         account: AccountId,

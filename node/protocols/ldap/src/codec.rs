@@ -1,7 +1,8 @@
-//! Bytes to requests and back.
+//! Decodes LDAP requests and encodes responses.
 //!
-//! Every message is looked at twice: first [`measure`] and [`scan`] walk over it without allocating, with bounds on
-//! size, depth and number of elements; only what passes is handed to the decoder proper (`ldap3_proto`).
+//! Every message is parsed twice. First [`message_length`] and [`scan`] check its size, depth and
+//! number of elements without allocating. Only a message that passes reaches the full decoder,
+//! `ldap3_proto`.
 
 use bytes::{Buf, BytesMut};
 use ldap3_proto::{
@@ -15,25 +16,24 @@ use crate::{
     octets::readable,
 };
 
-/// Largest request in bytes.
+/// The maximum request size, in bytes.
 pub const MAX_MESSAGE: usize = 256 * 1024;
-/// Largest request in bytes before sign-on. A Kerberos ticket with many groups has its place in it.
+/// The maximum request size before a successful bind, in bytes. It leaves room for a Kerberos
+/// ticket with many groups.
 pub const MAX_MESSAGE_UNBOUND: usize = 96 * 1024;
-/// Identifier of a SearchRequest.
 const SEARCH: u8 = 0x63;
-/// Most controls of one message.
+/// The maximum number of controls in one message.
 pub const MAX_CONTROLS: usize = 16;
 
-/// Why a connection cannot go on: the peer's bytes are no LDAP that we take.
+/// A decoding error, after which the connection must be closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// Not a message at all, or one with an indefinite, negative or overlong length.
+    /// The bytes are not a message, or have an indefinite, negative or overlong length.
     #[error("the bytes are not an LDAP message")]
     Malformed,
-    /// Larger than is taken.
     #[error("the message is larger than {0} bytes")]
     TooLarge(usize),
-    /// More nested, or of more parts, than is taken.
+    /// The message exceeds the limit on depth or on the number of elements.
     #[error("the message is nested too deeply or has too many parts")]
     TooComplex,
 }
@@ -47,33 +47,23 @@ impl From<BerError> for CodecError {
     }
 }
 
-/// What kind of request it is, known before it is decoded (RFC 4511 §4.2 to §4.12).
+/// The type of a request, which is known before it is decoded (RFC 4511 §4.2 to §4.12).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// BindRequest.
     Bind,
-    /// UnbindRequest.
     Unbind,
-    /// SearchRequest.
     Search,
-    /// ModifyRequest.
     Modify,
-    /// AddRequest.
     Add,
-    /// DelRequest.
     Delete,
-    /// ModifyDNRequest.
     ModifyDn,
-    /// CompareRequest.
     Compare,
-    /// AbandonRequest.
     Abandon,
-    /// ExtendedRequest.
     Extended,
 }
 
 impl Operation {
-    /// By identifier octet: APPLICATION class, constructed or primitive as the RFC has it.
+    /// Maps an identifier octet: APPLICATION class, constructed or primitive as RFC 4511 specifies.
     fn from_tag(tag: u8) -> Option<Self> {
         Some(match tag {
             0x60 => Self::Bind,
@@ -91,31 +81,27 @@ impl Operation {
     }
 }
 
-/// One request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// Message ID, 1 to 2^31 - 1.
+    /// The message ID, from 1 to 2^31 - 1.
     pub id: i32,
-    /// Its kind.
     pub operation: Operation,
-    /// Its content; `None` if that makes no sense, which is answered with protocolError.
+    /// The decoded operation. `None` means that it is malformed, which results in protocolError.
     pub op: Option<LdapOp>,
-    /// Its controls, as they came.
     pub controls: Vec<RawControl>,
 }
 
-/// A control (RFC 4511 §4.1.11) whose value was not looked at yet.
+/// A control (RFC 4511 §4.1.11) whose value has not been parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawControl {
-    /// Its OID.
     pub oid: String,
-    /// Whether the request must be refused if the control is not supported.
+    /// Whether the request must be rejected if the control is not supported.
     pub critical: bool,
-    /// What is in it.
     pub value: Option<Vec<u8>>,
 }
 
-/// The length of the first message in `bytes`, once that is known. Errors as soon as it is too large.
+/// Returns the length of the first message in `bytes`, once its header is complete. Fails as soon
+/// as the length is known to exceed `limit`.
 pub fn measure(bytes: &[u8], limit: usize) -> Result<Option<usize>, CodecError> {
     match bytes.first() {
         None => return Ok(None),
@@ -127,12 +113,12 @@ pub fn measure(bytes: &[u8], limit: usize) -> Result<Option<usize>, CodecError> 
     if length > limit { Err(CodecError::TooLarge(limit)) } else { Ok(Some(length)) }
 }
 
-/// What can be known of a message without decoding it.
+/// The parts of a message that are read without decoding its operation.
 struct Scan {
     id: i32,
     operation: Operation,
     controls: Vec<RawControl>,
-    /// Where the operation ends: controls follow.
+    /// The offset at which the operation ends and the controls start.
     end: usize,
 }
 
@@ -186,7 +172,8 @@ fn raw_control(content: &[u8]) -> Result<RawControl, CodecError> {
     Ok(RawControl { oid: String::from_utf8_lossy(oid).into_owned(), critical, value })
 }
 
-/// Takes the next request out of `buffer`, if it is complete. After an error the connection ends.
+/// Removes the next request from `buffer` if it is complete. After an error, the connection must be
+/// closed.
 pub fn decode(buffer: &mut BytesMut, limit: usize) -> Result<Option<Request>, CodecError> {
     let Some(length) = measure(buffer, limit)? else { return Ok(None) };
     let Some(message) = buffer.get(..length) else { return Ok(None) };
@@ -200,27 +187,27 @@ fn start_of(message: &[u8]) -> usize {
     header(message).ok().flatten().map_or(message.len(), |header| header.header)
 }
 
-/// Decodes what stands between the header of a message and its controls, which are not the decoder's: a control that
-/// it cannot read would spoil the rest.
+/// Decodes the message ID and the operation. The controls are withheld from the decoder, because
+/// one that it cannot parse would fail the whole message.
 fn decode_operation(content: &[u8]) -> Option<LdapOp> {
     let op = decode_texts(content);
     let is_search = || header(after_id(content)).ok().flatten().is_some_and(|h| h.tag == SEARCH);
     if op.is_none() && is_search() { decode_texts(&readable(content)?) } else { op }
 }
 
-/// What follows the message ID.
+/// Returns the bytes after the message ID.
 fn after_id(content: &[u8]) -> &[u8] {
     element(content).map(|(_, _, rest)| rest).unwrap_or_default()
 }
 
-/// The decoder takes nothing but UTF-8.
+/// Runs the `ldap3_proto` decoder, which accepts only UTF-8 strings.
 fn decode_texts(content: &[u8]) -> Option<LdapOp> {
     let mut codec = LdapCodec::new(Some(MAX_MESSAGE + 16), Some(MAX_DEPTH + 2));
     let mut message = BytesMut::from(&ber::write(0x30, content)[..]);
     codec.decode(&mut message).ok().flatten().map(|message| message.op)
 }
 
-/// Decodes a filter on its own (RFC 4511 §4.5.1).
+/// Decodes a standalone filter (RFC 4511 §4.5.1).
 pub(crate) fn decode_filter(filter: &[u8]) -> Option<LdapFilter> {
     bounded(filter).ok()?;
     let mut search = b"\x04\0\x0a\x01\x02\x0a\x01\0\x02\x01\0\x02\x01\0\x01\x01\0".to_vec();
@@ -235,7 +222,7 @@ pub(crate) fn decode_filter(filter: &[u8]) -> Option<LdapFilter> {
 
 /// Appends a response to `buffer`.
 pub fn encode(message: LdapMsg, buffer: &mut BytesMut) {
-    // writing to memory does not fail
+    // Writing to memory cannot fail.
     let _ = LdapCodec::default().encode(message, buffer);
 }
 

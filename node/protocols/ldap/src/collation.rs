@@ -1,4 +1,4 @@
-//! Order of names as people of a language expect it (Unicode collation with the tailoring of CLDR).
+//! Language-specific ordering of names (Unicode collation with CLDR tailoring).
 
 use icu_collator::{
     Collator, CollatorBorrowed, CollatorPreferences,
@@ -6,8 +6,8 @@ use icu_collator::{
 };
 use icu_locale_core::Locale;
 
-/// Ordering rules of Active Directory (MS-ADTS §3.1.1.3.4.1.13): the last arcs below [`MICROSOFT`], from and to, and the
-/// language.
+/// The ordering rules of Active Directory (MS-ADTS §3.1.1.3.4.1.13). Each row has the first and
+/// last arc of a range below [`MICROSOFT_OID_PREFIX`], and the language.
 const MICROSOFT_RULES: &[(u16, u16, &str)] = &[
     (1461, 1461, "af"),
     (1462, 1462, "sq"),
@@ -83,10 +83,9 @@ const MICROSOFT_RULES: &[(u16, u16, &str)] = &[
 ];
 const MICROSOFT: &str = "1.2.840.113556.1.4.";
 
-/// Longest language tag.
 const MAX_TAG: usize = 35;
 
-/// An ordering of texts; cheap to make again from its tag.
+/// A collation for one language. It is cheap to construct from its tag.
 pub(crate) struct Collation {
     collator: CollatorBorrowed<'static>,
 }
@@ -97,8 +96,9 @@ impl std::fmt::Debug for Collation {
     }
 }
 
-/// The language of an ordering rule: of RFC 4517, which name none; of Active Directory, by OID; or of a language tag,
-/// as other directories take it. `None`: there is no such rule.
+/// Returns the language of an ordering rule, or `None` if the rule is unknown. The rule may be one
+/// of RFC 4517, which uses `default`, an Active Directory OID, or a language tag, which other
+/// directories accept.
 pub(crate) fn language<'a>(rule: &'a str, default: &'a str) -> Option<&'a str> {
     match rule.to_ascii_lowercase().as_str() {
         "caseignoreorderingmatch" | "2.5.13.3" | "caseignorematch" | "2.5.13.2" => {
@@ -116,24 +116,24 @@ pub(crate) fn language<'a>(rule: &'a str, default: &'a str) -> Option<&'a str> {
 }
 
 impl Collation {
-    /// The ordering of a language (BCP 47, such as `de` or `de-u-co-phonebk`); the common one if the tag is empty. `None`
-    /// if it is no tag.
+    /// Returns the collation for a BCP 47 tag such as `de` or `de-u-co-phonebk`, or the root
+    /// collation for an empty tag. Returns `None` if the tag is invalid.
     pub(crate) fn new(tag: &str) -> Option<Self> {
         if tag.len() > MAX_TAG {
             return None;
         }
         let locale: Locale = if tag.is_empty() { Locale::UNKNOWN } else { tag.parse().ok()? };
         let mut options = CollatorOptions::default();
-        // equality without case is what the attributes have too (RFC 4517 §4.2.11)
+        // Ignore case, as the attributes' equality rule does (RFC 4517 §4.2.11).
         options.strength = Some(Strength::Secondary);
         let collator = Collator::try_new(CollatorPreferences::from(&locale), options).ok()?;
         Some(Self { collator })
     }
 
-    /// What texts are compared by, byte after byte.
+    /// Returns a sort key that can be compared bytewise.
     pub(crate) fn key(&self, text: &str) -> Vec<u8> {
         let mut key = Vec::with_capacity(text.len() * 2);
-        // writing to memory does not fail
+        // Writing to memory cannot fail.
         let Ok(()) = self.collator.write_sort_key_to(text.trim(), &mut key);
         key
     }
@@ -154,15 +154,16 @@ mod tests {
     #[test]
     fn names_are_in_the_order_of_the_language() {
         for (language, want) in [
-            // accents are small differences, but in Swedish ä and ö are letters after z
+            // Accents are secondary differences, but Swedish sorts ä and ö after z.
             ("", "Adam Ähren Alba Öhman Ole Zorn"),
             ("en", "Adam Ähren Alba Öhman Ole Zorn"),
             ("de", "Adam Ähren Alba Öhman Ole Zorn"),
             ("sv", "Adam Alba Ole Zorn Ähren Öhman"),
-            // Müller as Mueller in German telephone books
+            // German phone books sort Müller as Mueller.
             ("de", "Mukrat Müller Munk"),
             ("de-u-co-phonebk", "Müller Mukrat Munk"),
-            // ch after h in Czech, ll as a letter in traditional Spanish, aa after z in Danish
+            // Czech sorts ch after h, traditional Spanish treats ll as one letter, and Danish sorts
+            // aa after z.
             ("en", "Chalupa Dvořák Hora"),
             ("cs", "Dvořák Hora Chalupa"),
             ("es", "llano luz"),

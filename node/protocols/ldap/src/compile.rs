@@ -1,4 +1,4 @@
-//! Filters in the form that they are evaluated in: attributes looked up, values normalized once.
+//! Compiles search filters for evaluation, resolving attributes and normalising values once.
 
 use ldap3_proto::proto::{LdapFilter, LdapSubstringFilter};
 use posthouse_directory::{
@@ -15,52 +15,52 @@ use crate::{
     tree::Tree,
 };
 
-/// Most items of one filter.
+/// The maximum number of items in one filter.
 pub(crate) const MAX_ITEMS: usize = 1_024;
 
-/// A filter (RFC 4511 §4.5.1.7).
+/// A compiled search filter (RFC 4511 §4.5.1.7).
 #[derive(Debug)]
 pub(crate) enum Filter {
     And(Vec<Filter>),
     Or(Vec<Filter>),
     Not(Box<Filter>),
-    /// A test of one attribute.
+    /// An assertion about one attribute.
     Item(&'static AttributeSpec, Test),
-    /// All entries of these kinds, and no others.
+    /// Matches exactly the entries of these kinds.
     Kinds(Kinds),
-    /// Extensible match without a type: any attribute with this rule.
+    /// An extensible match without a type, which tests every attribute with this matching rule.
     Any(Rule, String),
-    /// Extensible match that also looks at the names.
+    /// An extensible match that also tests the components of the DN.
     WithDn(Box<Filter>),
-    /// Unknown attribute, rule or value: neither true nor false.
+    /// The attribute, the rule or the value is unknown, so the result is neither true nor false.
     Undefined,
 }
 
-/// What is asked of an attribute. Values are in normal form.
+/// An assertion about an attribute. Its values are normalised.
 #[derive(Debug)]
 pub(crate) enum Test {
     Present,
     Equal(String),
-    /// caseExactMatch, by extensible match only.
+    /// caseExactMatch, which is available only through an extensible match.
     Exact(String),
-    /// Pieces in order; the first and the last may be bound to the ends.
+    /// The initial, any and final substrings.
     Substrings(Option<String>, Vec<String>, Option<String>),
     GreaterOrEqual(String),
     LessOrEqual(String),
-    /// Every word begins a word of the value.
+    /// Each of these words is a prefix of a word in the value.
     Approximate(Vec<String>),
-    /// `member` or `memberOf` is this account, or it is the entry itself.
+    /// `member` or `memberOf` contains this account, or the entry is this account.
     Account(AccountId),
-    /// The entry is one of these, in the order of their ids.
+    /// The entry is one of these accounts. The ids are sorted.
     OneOf(Vec<AccountId>),
-    /// All of these bits of a number are set, or any.
+    /// All or any of the bits in `mask` are set.
     Bits {
         mask: i64,
         all: bool,
     },
 }
 
-/// The normal form of a value, or `None` if it is not one of this kind.
+/// Normalises a value, or returns `None` if it is invalid for the matching rule.
 pub(crate) fn normal(rule: Rule, value: &str) -> Option<String> {
     match rule {
         Rule::CaseIgnore => Some(search_form(value)),
@@ -78,24 +78,27 @@ pub(crate) fn normal(rule: Rule, value: &str) -> Option<String> {
     }
 }
 
-/// A UUID as text, or as its 16 octets in the order of Active Directory (MS-DTYP §2.3.4.2).
+/// Normalises a UUID that is given as text or as 16 octets in Active Directory's byte order
+/// (MS-DTYP §2.3.4.2).
 fn guid(value: &str) -> Option<String> {
     let octets = || uuid::Uuid::from_slice_le(&octets::of(value)).ok();
     octets().or_else(|| uuid::Uuid::parse_str(value).ok()).map(|uuid| uuid.to_string())
 }
 
-/// A number. Of 32 bits with the highest set it is negative, however it is written: `groupType=2147483656`.
+/// Parses an integer. A 32-bit value with the top bit set is negative even if it is written
+/// unsigned, as in `groupType=2147483656`.
 pub(crate) fn integer(value: &str) -> Option<i64> {
     let number: i64 = value.trim().parse().ok()?;
     Some(u32::try_from(number).map_or(number, |bits| i64::from(bits.cast_signed())))
 }
 
-/// Texts that are ordered as the numbers are.
+/// Formats an integer so that string order equals numeric order.
 fn in_order(number: i64) -> String {
     format!("{:020}", number.cast_unsigned() ^ 1 << 63)
 }
 
-/// A class or attribute by name, also where it was given by OID.
+/// Returns the case-folded name of an object class or attribute. A class may also be given by its
+/// OID.
 fn class_name(value: &str) -> String {
     let by_oid = crate::schema::OBJECT_CLASSES
         .iter()
@@ -103,7 +106,7 @@ fn class_name(value: &str) -> String {
     by_oid.map_or_else(|| fold(value.trim()), |(name, _)| fold(name))
 }
 
-/// GeneralizedTime to seconds, in UTC only. Fractions are cut off.
+/// Normalises a GeneralizedTime to whole seconds. Only UTC is accepted.
 fn time(value: &str) -> Option<String> {
     let digits = value.strip_suffix('Z')?;
     let digits = digits.split(['.', ',']).next()?;
@@ -112,7 +115,7 @@ fn time(value: &str) -> Option<String> {
     good.then(|| format!("{digits:0<14}"))
 }
 
-/// Builds the form that is evaluated; `None` if the filter has too many items.
+/// Compiles a filter, or returns `None` if it has too many items.
 pub(crate) fn compile(filter: &LdapFilter, tree: &Tree) -> Option<Filter> {
     let mut left = MAX_ITEMS;
     build(filter, tree, &mut left)
@@ -134,7 +137,8 @@ fn build(filter: &LdapFilter, tree: &Tree, left: &mut usize) -> Option<Filter> {
     })
 }
 
-/// All of them. What is known of whole kinds of entries comes first and is one.
+/// Builds a conjunction. All conditions on the entry kind are merged into one, which is evaluated
+/// first.
 fn every(parts: Vec<Filter>) -> Filter {
     match apart(parts, Kinds::ALL, Kinds::and) {
         (kinds, rest) if kinds == Kinds::NONE || rest.is_empty() => Filter::Kinds(kinds),
@@ -146,7 +150,7 @@ fn every(parts: Vec<Filter>) -> Filter {
     }
 }
 
-/// Any of them, in the same way.
+/// Builds a disjunction, merging the conditions on the entry kind like `simplify_and`.
 fn some(parts: Vec<Filter>) -> Filter {
     match apart(parts, Kinds::NONE, Kinds::or) {
         (kinds, rest) if kinds == Kinds::ALL || rest.is_empty() => Filter::Kinds(kinds),
@@ -173,7 +177,7 @@ fn apart(
     (kinds, rest)
 }
 
-/// An item that asks for what all entries of a kind have in common is answered here, once.
+/// Evaluates an item at compile time if its attribute is constant for each kind of entry.
 fn by_kind(item: Filter) -> Filter {
     let Filter::Item(spec, test) = item else { return item };
     let Some(texts) = common(spec.name()) else { return Filter::Item(spec, test) };
@@ -184,7 +188,8 @@ fn by_kind(item: Filter) -> Filter {
     }))
 }
 
-/// One item as it stands, for those who ask for its attribute; what has parts is undefined.
+/// Compiles one item without folding it by kind, for callers that need its attribute. AND, OR and
+/// NOT compile to undefined.
 pub(crate) fn single(filter: &LdapFilter, tree: &Tree) -> Filter {
     let (name, test) = match filter {
         LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => return Filter::Undefined,
@@ -211,7 +216,8 @@ pub(crate) fn single(filter: &LdapFilter, tree: &Tree) -> Filter {
     test.map_or(Filter::Undefined, |test| Filter::Item(spec, test))
 }
 
-/// An attribute that no entry has: that of another directory, or one that nobody knows, as is any with options (`cn;lang-de`).
+/// Compiles an item whose attribute no entry has: an attribute of another directory, or an unknown
+/// one. Any attribute with options, such as `cn;lang-de`, is unknown.
 pub(crate) fn not_here(name: &str, item: &LdapFilter) -> Filter {
     found_by(name, item).map_or(Filter::Undefined, Filter::Kinds)
 }
@@ -220,7 +226,8 @@ fn each(filters: &[LdapFilter], tree: &Tree, left: &mut usize) -> Option<Vec<Fil
     filters.iter().map(|filter| build(filter, tree, left)).collect()
 }
 
-/// Entries with this value. That of a name may be an account; one that the address book does not show is nobody's.
+/// Compiles an equality match. A value that names an entry is resolved to its account, and matches
+/// nothing if the address book hides that account.
 pub(crate) fn equal(spec: &'static AttributeSpec, value: &str, tree: &Tree) -> Filter {
     let account = match spec.name() {
         "member" | "memberOf" | "distinguishedName" | "entryDN" if Dn::parse(value).is_none() => {
@@ -250,18 +257,19 @@ fn ordered(spec: &AttributeSpec, value: &str) -> Option<String> {
         .flatten()
 }
 
-/// The words of a text. Those that begin another one are left out: no value has more of the others than words.
+/// Splits a value into words and drops each word that is a prefix of another. A value cannot match
+/// more of the remaining words than it has words itself.
 fn words(value: &str) -> Vec<String> {
     let text = search_form(value);
     let mut words: Vec<&str> =
         text.split(|c: char| !c.is_alphanumeric()).filter(|w| !w.is_empty()).collect();
-    // backwards, so that the longer one comes first
+    // Sort in descending order, so that a word precedes its prefixes.
     words.sort_unstable_by(|a, b| b.cmp(a));
     words.dedup_by(|word, longer| longer.starts_with(*word));
     words.into_iter().map(str::to_owned).collect()
 }
 
-/// A piece of a value: as the whole value, but one space at an end stays.
+/// Normalises a substring like a whole value, but keeps one leading or trailing space.
 fn piece(rule: Rule, text: &str) -> String {
     let text = &*octets::as_text(text);
     if rule == Rule::Telephone {
@@ -292,7 +300,7 @@ fn substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Test
     ))
 }
 
-/// How many items a filter has, before it is compiled.
+/// Counts the items of an uncompiled filter.
 pub(crate) fn items(filter: &LdapFilter) -> usize {
     match filter {
         LdapFilter::And(parts) | LdapFilter::Or(parts) => {

@@ -1,4 +1,4 @@
-//! Controls of searches: what clients ask for beyond the search itself, and what they are told about it.
+//! Parses request controls and builds response controls.
 
 use ldap3_proto::proto::LdapResultCode as Code;
 use ldap3_proto::{control::LdapControl, proto::LdapFilter};
@@ -18,20 +18,22 @@ pub(crate) const VIEW: &str = "2.16.840.1.113730.3.4.9";
 const VIEW_RESULT: &str = "2.16.840.1.113730.3.4.10";
 /// Matched values (RFC 3876).
 pub(crate) const MATCHED_VALUES: &str = "1.2.826.0.1.3344810.2.3";
-/// ManageDsaIT (RFC 3296): there are no referrals, so that it changes nothing.
+/// ManageDsaIT (RFC 3296). It has no effect, because this server has no referrals.
 pub(crate) const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
 
-/// Active Directory's wishes for no referrals (LDAP_SERVER_DOMAIN_SCOPE_OID, LDAP_SERVER_SEARCH_OPTIONS_OID) and for values by range
-/// (LDAP_SERVER_RANGE_OPTION_OID), which are granted in any case.
+/// Active Directory controls that request the default behaviour of this server: no referrals
+/// (LDAP_SERVER_DOMAIN_SCOPE_OID, LDAP_SERVER_SEARCH_OPTIONS_OID) and ranged retrieval
+/// (LDAP_SERVER_RANGE_OPTION_OID).
 const GRANTED: [&str; 3] =
     ["1.2.840.113556.1.4.1339", "1.2.840.113556.1.4.1340", "1.2.840.113556.1.4.802"];
 
-/// A control that is understood.
+/// A supported control.
 struct ControlSpec {
     oid: &'static str,
-    /// Whether only searches can have it.
+    /// Whether the control applies only to searches.
     only_search: bool,
-    /// Whether it is for those who are signed on: strangers see one entry, and cause no work.
+    /// Whether the control requires a bind. Unauthenticated clients see only the root DSE and must
+    /// not cause work.
     only_bound: bool,
     read: fn(&mut Controls, &[u8]) -> Option<()>,
 }
@@ -61,27 +63,26 @@ const fn granted(oid: &'static str) -> ControlSpec {
     ControlSpec { oid, only_search: true, only_bound: false, read: |_, _| Some(()) }
 }
 
-/// OIDs of the controls that are understood.
+/// Returns the OIDs of the supported controls.
 pub(crate) fn supported() -> impl Iterator<Item = &'static str> {
     SPECS.iter().map(|spec| spec.oid)
 }
 
-/// Keys that a search may be sorted by.
 const MAX_SORT_KEYS: usize = 4;
-/// Items of a filter of values.
+/// The maximum number of items in a matched values filter.
 const MAX_VALUE_ITEMS: usize = 64;
-/// Longest value that a place in a list is looked for by, in bytes.
+/// The maximum length of a VLV assertion value, in bytes.
 const MAX_ASSERTION: usize = 1_024;
 
-/// A page of results.
+/// A paged results request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Paged {
-    /// Entries in it. 0 with a cookie gives the rest up; without one it leaves the size to us: there is one page.
+    /// The page size. With a cookie, 0 abandons the search. Without a cookie, 0 returns all results
+    /// in one page.
     pub(crate) size: usize,
     pub(crate) cookie: Vec<u8>,
 }
 
-/// What results are sorted by.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SortKey {
     pub(crate) attribute: String,
@@ -89,16 +90,17 @@ pub(crate) struct SortKey {
     pub(crate) reverse: bool,
 }
 
-/// Where in a list a client looks.
+/// The target entry of a VLV request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
-    /// At a position, counted from 1, of so many as the client believes there are; 0: it does not know.
+    /// A 1-based offset relative to the client's estimate of the list size. A `count` of 0 means
+    /// that the client has no estimate.
     Offset { offset: u32, count: u32 },
-    /// At the first entry whose first sort key is not before this value.
+    /// The first entry whose primary sort key is greater than or equal to this value.
     Value(String),
 }
 
-/// A part of a sorted list: the target, and so many entries before and after it.
+/// A virtual list view (VLV) request: the target, and the number of entries before and after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct View {
     pub(crate) before: u32,
@@ -106,23 +108,23 @@ pub(crate) struct View {
     pub(crate) target: Target,
 }
 
-/// The controls of one search.
+/// The parsed controls of one request.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Controls {
     pub(crate) paged: Option<Paged>,
     pub(crate) sort: Vec<SortKey>,
-    /// Whether unsorted results are of no use to the client.
+    /// Whether the search must fail if the results cannot be sorted.
     pub(crate) must_sort: bool,
     pub(crate) view: Option<View>,
     pub(crate) matched: Option<Vec<LdapFilter>>,
 }
 
-/// Why a request is refused for its controls.
+/// The result code and message with which a request is rejected because of its controls.
 pub(crate) type Refusal = (Code, &'static str);
 
 impl Controls {
-    /// Reads the controls of a request. Whatever is not understood, or not meant for this operation or for strangers,
-    /// is passed over unless it is critical (RFC 4511 §4.1.11).
+    /// Parses the controls of a request. A control that is unsupported, does not apply to the
+    /// operation or requires a bind is ignored unless it is critical (RFC 4511 §4.1.11).
     pub(crate) fn read(
         raw: &[RawControl],
         operation: Operation,
@@ -194,7 +196,7 @@ impl Controls {
             }
             None => Target::Value(inside.text(0x81).filter(|text| text.len() <= MAX_ASSERTION)?),
         };
-        // the context is for servers that keep one: ours is in what the list was asked for with
+        // The context ID is ignored, because cached lists are identified by the search parameters.
         let _context = inside.take(0x04);
         self.view = Some(View { before, after, target });
         inside.is_empty().then_some(())
@@ -205,7 +207,7 @@ impl Controls {
         let mut items = Vec::new();
         while !inside.is_empty() {
             let item = inside.take_any()?;
-            // and, or and not are no simple items
+            // AND, OR and NOT are not simple filter items.
             let simple = item.first().is_some_and(|tag| !matches!(tag, 0xA0..=0xA2));
             if !simple || items.len() >= MAX_VALUE_ITEMS {
                 return None;
@@ -221,21 +223,20 @@ fn control(oid: &str, value: Vec<u8>) -> LdapControl {
     LdapControl::Unknown { oid: oid.to_owned(), criticality: false, value: Some(value) }
 }
 
-/// Where the next page is; empty: there is none.
+/// Builds the paged results response control. An empty cookie marks the last page.
 pub(crate) fn page(cookie: Vec<u8>) -> LdapControl {
     LdapControl::SimplePagedResults { size: 0, cookie }
 }
 
-/// Why results are not sorted (RFC 2891 §1.2).
+/// The reason why results cannot be sorted (RFC 2891 §1.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unsorted {
-    /// There is no such attribute.
     Attribute(String),
-    /// There is no such rule, or it is none for this attribute.
+    /// The ordering rule is unknown or does not apply to this attribute.
     Rule(String),
 }
 
-/// How sorting went.
+/// Builds the sort response control.
 pub(crate) fn sort_result(sorted: &Result<(), Unsorted>) -> LdapControl {
     let (code, attribute) = match sorted {
         Ok(()) => (0, None),
@@ -246,16 +247,15 @@ pub(crate) fn sort_result(sorted: &Result<(), Unsorted>) -> LdapControl {
     control(SORT_RESULT, ber::write(0x30, &[ber::write_integer(0x0A, code), attribute].concat()))
 }
 
-/// Why there is no view of a list (draft-ietf-ldapext-ldapv3-vlv-09 §6.2).
+/// The reason why a VLV request failed (draft-ietf-ldapext-ldapv3-vlv-09 §6.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoView {
-    /// The results cannot be sorted as they would have to be.
+    /// The results cannot be sorted as requested.
     InappropriateMatching,
-    /// There is no sort control.
     SortControlMissing,
-    /// Positions begin with 1.
+    /// The offset is 0, but offsets start at 1.
     OffsetRange,
-    /// There are more results than a list holds.
+    /// There are more results than a list can hold.
     AdminLimit,
 }
 
@@ -269,7 +269,7 @@ impl NoView {
         }
     }
 
-    /// For people.
+    /// Returns the diagnostic message.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Self::AdminLimit => "there are too many entries for a list view",
@@ -280,7 +280,7 @@ impl NoView {
     }
 }
 
-/// What part of a list was given: position of the target, entries in all.
+/// Builds the VLV response control from the target position and the total number of entries.
 pub(crate) fn view_result(view: Result<(u32, u32), NoView>) -> LdapControl {
     let (position, count, code) = match view {
         Ok((position, count)) => (position, count, 0),

@@ -1,16 +1,14 @@
-//! Distinguished names as text (RFC 4514), as far as this tree needs them: one attribute in each part.
+//! The string form of distinguished names (RFC 4514). This tree needs only single-valued RDNs.
 
 use posthouse_directory::name::spaced;
 
-/// Most parts of a name.
 const MAX_PARTS: usize = 64;
 
-/// A name in the form that it is compared in, the leaf first.
+/// A normalised DN, leaf first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Dn(pub(crate) Vec<(String, String)>);
 
 impl Dn {
-    /// Reads a name; `None` if it is not one.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text.trim().is_empty() {
             return Some(Self::default());
@@ -27,14 +25,15 @@ impl Dn {
         Some(Self(parts))
     }
 
-    /// What is left of this name above `base`, if it lies at or below it: empty for `base` itself.
+    /// Returns the RDNs that precede `base`, or `None` if the DN is outside `base`. The slice is
+    /// empty for `base` itself.
     pub(crate) fn below(&self, base: &Self) -> Option<&[(String, String)]> {
         let (leaf, rest) = self.0.split_at_checked(self.0.len().checked_sub(base.0.len())?)?;
         (rest == base.0).then_some(leaf)
     }
 }
 
-/// The parts between unescaped commas.
+/// Splits a DN at unescaped separators.
 fn split(text: &str) -> Option<Vec<&str>> {
     let mut parts = Vec::new();
     let (mut start, mut escaped) = (0, false);
@@ -73,7 +72,7 @@ fn unescape(text: &str) -> Option<String> {
     String::from_utf8(out).ok()
 }
 
-/// A value with what has a meaning in names escaped (RFC 4514 §2.4).
+/// Escapes the special characters in an attribute value (RFC 4514 §2.4).
 pub(crate) fn escape(value: &str) -> String {
     let mut out = String::with_capacity(value.len() + 4);
     let last = value.chars().count().saturating_sub(1);

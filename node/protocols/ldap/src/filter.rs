@@ -1,4 +1,4 @@
-//! Evaluation of filters: true, false or undefined (RFC 4511 §4.5.1.7).
+//! Evaluates filters to true, false or undefined (RFC 4511 §4.5.1.7).
 
 use crate::{
     compile::{Filter, Test, normal},
@@ -8,7 +8,8 @@ use crate::{
 };
 
 impl Filter {
-    /// Whether the entry matches; `None` is undefined, as is all that the search has no steps left for.
+    /// Returns whether the entry matches, or `None` for undefined. Once the search has reached its
+    /// cost limit, every result is undefined.
     pub(crate) fn matches(&self, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
         match self {
             _ if tree.steps.is_spent() => None,
@@ -27,7 +28,8 @@ impl Filter {
     }
 }
 
-/// And ends at false, or at true; otherwise one undefined makes the whole undefined.
+/// Combines three-valued results. `decisive` is false for AND and true for OR. If no part is
+/// decisive, any undefined part makes the result undefined.
 fn combine(parts: impl Iterator<Item = Option<bool>>, end: bool) -> Option<bool> {
     let mut undefined = false;
     for part in parts {
@@ -46,7 +48,7 @@ fn any_attribute(rule: Rule, value: &str, entry: &Shown<'_>, tree: &Tree) -> boo
     })
 }
 
-/// Whether a part of the entry's name matches.
+/// Returns whether an RDN of the entry's DN matches.
 fn in_name(filter: &Filter, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
     let name = Dn::parse(&entry.dn(tree))?;
     let equals = |wanted: Option<&AttributeSpec>, rule: Rule, value: &str| {
@@ -69,7 +71,8 @@ fn in_name(filter: &Filter, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
 impl Test {
     fn matches(&self, spec: &AttributeSpec, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
         if let Self::Account(id) = self {
-            // strangers who ask about the root learn nothing: it is the same for a name that nobody has
+            // The root DSE gives the same result as for an unknown name, so unauthenticated clients
+            // cannot probe for accounts.
             let Shown::Person(account) = entry else { return Some(false) };
             return Some(match spec.name() {
                 "member" | "memberUid" => {
@@ -88,7 +91,7 @@ impl Test {
             let Shown::Person(account) = entry else { return Some(false) };
             return Some(ids.binary_search(&account.id).is_ok());
         }
-        // what a photo is like is not known without reading it
+        // Photos are not loaded for filtering, so the result is undefined.
         if spec.rule == Rule::Octets && matches!(entry, Shown::Person(_)) {
             return None;
         }
@@ -99,7 +102,8 @@ impl Test {
         }
     }
 
-    /// Whether a value passes, whose normal form is `own`.
+    /// Returns whether a value satisfies the assertion. `normalized` is the value's normalised
+    /// form.
     pub(crate) fn holds(&self, value: &str, own: Option<&str>) -> bool {
         if let Self::Exact(wanted) = self {
             return value.trim() == wanted;

@@ -1,4 +1,5 @@
-//! Folders that clients look in and that are no part of the tree: what they show has its name in the tree.
+//! Virtual containers that clients use as search bases. They are not part of the tree, and the
+//! entries that they return keep their real DNs.
 
 use posthouse_directory::AccountId;
 
@@ -7,28 +8,26 @@ use crate::{
     tree::{Fixed, Node, Tree},
 };
 
-/// Last part of the names that address books of mail clients were set to before: `fn=ContactRoot`.
+/// The last RDN of the legacy search bases with which mail clients may still be configured:
+/// `fn=ContactRoot`.
 const OLD_ROOT: (&str, &str) = ("fn", "contactroot");
 
-/// Whether it is one of the old names.
 pub(crate) fn is_old(name: &Dn) -> bool {
     name.0.last().is_some_and(|(a, v)| (a.as_str(), v.as_str()) == OLD_ROOT)
 }
 
-/// Where the contacts of whoever looks have their names.
+/// The parent DN of the bound user's personal contacts.
 pub(crate) const PERSONAL: &str = "fn=personal,fn=ContactRoot";
 
-/// A folder.
 #[derive(Clone, Debug)]
 pub(crate) struct Folder {
-    /// Whether it shows everybody in the address book, or nobody.
+    /// Whether the container includes the company address book.
     pub(crate) everybody: bool,
-    /// Whether it shows the contacts of whoever looks.
+    /// Whether the container includes the bound user's personal contacts.
     pub(crate) own: bool,
     pub(crate) entry: Fixed,
 }
 
-/// The entry of a folder.
 fn folder(name: &Dn) -> Fixed {
     let dn: Vec<String> = name.0.iter().map(|(a, v)| format!("{a}={}", escape(v))).collect();
     let classes = vec!["top".to_owned(), "organizationalUnit".to_owned()];
@@ -38,8 +37,8 @@ fn folder(name: &Dn) -> Fixed {
 }
 
 impl Tree {
-    /// `cn=users`, where Active Directory has users and groups: all of the address book. What clients look for in it has the
-    /// name that it has here.
+    /// Resolves DNs at or below `cn=users`, where Active Directory keeps users and groups. The
+    /// container includes the whole address book, and its entries are returned with their real DNs.
     pub(crate) fn in_users(&self, name: &Dn, leaf: &[(String, String)]) -> Option<Node> {
         let (top, rest) = leaf.split_last()?;
         if (top.0.as_str(), top.1.as_str()) != ("cn", "users") {
@@ -56,8 +55,8 @@ impl Tree {
         }
     }
 
-    /// What an old name stands for: own, subscribed and public contacts in one; those of one user; the public ones, which are
-    /// the address book.
+    /// Resolves a legacy base. It names all contacts together (personal, subscribed and public),
+    /// the contacts of one user, or the public contacts, which are the company address book.
     pub(crate) fn folder(&self, name: &Dn) -> Option<Node> {
         let parts: Vec<(&str, &str)> =
             name.0.iter().rev().skip(1).map(|(a, v)| (a.as_str(), v.as_str())).collect();

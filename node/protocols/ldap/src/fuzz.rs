@@ -1,4 +1,4 @@
-//! Entries of the fuzzer. Panics where a promise does not hold.
+//! Entry points for fuzzing. They panic if an invariant is violated.
 
 use std::{collections::BTreeSet, sync::OnceLock};
 
@@ -19,8 +19,8 @@ use crate::{
     tree::{Entry, Fixed, Shown, Tree},
 };
 
-/// Takes any bytes as what a client sends. Every request takes bytes away, none is larger than allowed, and what
-/// was decoded is decoded the same once it is encoded again.
+/// Decodes arbitrary bytes as a client's stream. Checks that every request consumes input, respects
+/// the size limit and survives an encoding round trip.
 pub fn messages(data: &[u8]) {
     let mut buffer = BytesMut::from(data);
     loop {
@@ -36,7 +36,7 @@ pub fn messages(data: &[u8]) {
 fn again(request: Request) {
     let _ = Controls::read(&request.controls, Operation::Search, true);
     let Some(op) = request.op else { return };
-    // these have one form in types and bytes
+    // Only these operations have a single encoding for each decoded value.
     if !matches!(op, LdapOp::SearchRequest(_) | LdapOp::DelRequest(_) | LdapOp::UnbindRequest) {
         return;
     }
@@ -46,8 +46,8 @@ fn again(request: Request) {
     assert_eq!(decoded.map(|request| request.and_then(|request| request.op)), Ok(Some(op)));
 }
 
-/// Takes any bytes as a search filter in BER. Whom the index narrows the search down to must be everybody whom the
-/// filter matches, and nobody else.
+/// Decodes arbitrary bytes as a BER search filter. Checks that the indexed search returns exactly
+/// the accounts that the filter matches.
 pub fn filter(data: &[u8]) {
     let Some(filter) = decode_filter(data) else { return };
     let directory = directory();
@@ -81,13 +81,13 @@ fn request(filter: LdapFilter) -> LdapSearchRequest {
     }
 }
 
-/// A few people, for the whole run.
+/// Returns a small directory that is shared by the whole run.
 fn directory() -> &'static Directory {
     static PEOPLE: OnceLock<Directory> = OnceLock::new();
     PEOPLE.get_or_init(|| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         let directory = runtime.block_on(people());
-        // reading needs none, and what runs beside a target only confuses the fuzzer
+        // Reads need no runtime, and background threads only confuse the fuzzer.
         runtime.shutdown_background();
         directory
     })
@@ -172,7 +172,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
-        /// Filters with some bytes changed, cut or doubled.
+        /// Mutates valid filters by changing, removing or inserting bytes.
         #[test]
         fn mutated_filters_find_whom_they_match_or_are_refused_but_never_panic(
             which in 0usize..7,

@@ -1,14 +1,14 @@
-//! Lists of entries that are kept between requests, and how much of that one node keeps.
+//! Limits the memory that a node spends on result lists that are retained between requests.
 
 use std::{collections::HashMap, sync::Arc};
 
 use parking_lot::Mutex;
 use posthouse_directory::AccountId;
 
-/// How many parts of the shelf there are: one user may have one of them.
+/// The number of shares in the pool. One user may hold one share.
 pub(crate) const SHARES: usize = 8;
 
-/// How many entries all lists may hold that are kept between requests; 16 bytes each.
+/// Accounts for the entries in all retained lists. Each entry takes 16 bytes.
 #[derive(Clone, Debug)]
 pub(crate) struct Shelf {
     used: Arc<Mutex<Used>>,
@@ -18,20 +18,18 @@ pub(crate) struct Shelf {
 #[derive(Debug, Default)]
 struct Used {
     all: usize,
-    /// Of users who have anything.
+    /// The usage of each user who holds a reservation.
     of: HashMap<AccountId, usize>,
 }
 
-/// Why there is no room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Full {
-    /// The user has a share of the shelf already.
+    /// The reservation would exceed the user's share.
     Share,
-    /// The shelf is full.
     Shelf,
 }
 
-/// Room on a shelf; it is free again when this is dropped.
+/// Capacity in a [`ResultPool`], which is released on drop.
 #[derive(Debug)]
 pub(crate) struct Place {
     size: usize,
@@ -39,7 +37,7 @@ pub(crate) struct Place {
     used: Arc<Mutex<Used>>,
 }
 
-/// A list that is kept.
+/// A retained list with its reservation.
 #[derive(Debug)]
 pub(crate) struct Held<T> {
     items: Vec<T>,
@@ -47,12 +45,13 @@ pub(crate) struct Held<T> {
 }
 
 impl Shelf {
-    /// A shelf for so many entries.
+    /// Creates a pool for `limit` entries.
     pub(crate) fn new(limit: usize) -> Self {
         Self { used: Arc::default(), limit }
     }
 
-    /// Reserves room for so many entries, which count towards the share of `owner`, if it is somebody's.
+    /// Reserves capacity for `size` entries. They count towards the share of `owner`, if there is
+    /// one.
     pub(crate) fn reserve(&self, size: usize, owner: Option<AccountId>) -> Result<Place, Full> {
         let mut used = self.used.lock();
         if let Some(owner) = owner {
@@ -92,7 +91,7 @@ impl Drop for Place {
 }
 
 impl<T> Held<T> {
-    /// A list in its place, which was reserved for as many entries.
+    /// Wraps a list. The reservation must have been made for the same number of entries.
     pub(crate) fn new(items: Vec<T>, place: Place) -> Arc<Self> {
         Arc::new(Self { items, _place: place })
     }

@@ -1,7 +1,8 @@
-//! The company address book as an LDAPv3 server (RFC 4510 and those that it names), for reading.
+//! A read-only LDAPv3 server (RFC 4510 and the RFCs that it lists) for the company address book.
 //!
-//! Three parts: [`codec`] turns bytes into messages and back, [`session`] decides what a connection may do and holds
-//! no socket, [`serve`] moves bytes. What is searched and shown stands in one table, [`schema::ATTRIBUTES`].
+//! The crate has three layers. [`codec`] decodes and encodes messages, [`session`] is the protocol
+//! state machine and performs no I/O, and `server` owns the sockets. One table,
+//! [`schema::ATTRIBUTES`], defines all attributes that can be searched and returned.
 #![forbid(unsafe_code)]
 
 mod ambiguous;

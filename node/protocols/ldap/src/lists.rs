@@ -1,4 +1,4 @@
-//! Sorted lists that clients scroll in (virtual list view): made once, kept until the directory changes.
+//! Caches the sorted lists of virtual list views (VLV) until the directory changes.
 
 use std::{
     collections::VecDeque,
@@ -18,12 +18,12 @@ use crate::{
     tree::Entry,
 };
 
-/// Lists that are kept at a time; the one that was asked for longest ago gives way.
+/// The maximum number of cached lists. The least recently used list is evicted first.
 const MAX_LISTS: usize = 16;
-/// A list that nobody has asked for in this time is given up.
+/// A list that is unused for this long is evicted.
 const UNUSED: Duration = Duration::from_secs(600);
 
-/// What a list is of: two searches that are alike in this see the same list.
+/// Identifies a list. Searches with equal keys share one list.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ListKey {
     pub(crate) base: String,
@@ -31,18 +31,16 @@ pub(crate) struct ListKey {
     pub(crate) filter: LdapFilter,
     pub(crate) sort: Vec<SortKey>,
     pub(crate) language: String,
-    /// Who asks, where that makes a difference: everybody else shares one list.
+    /// The bound user, if the result depends on the user. Otherwise all users share the list.
     pub(crate) viewer: Option<AccountId>,
-    /// Which state of the viewer's own contacts it has.
+    /// The version of the viewer's personal contacts in the list.
     pub(crate) contacts: Vec<(FolderId, u32, ModSeq)>,
-    /// The only domain that is shown, if it is one.
+    /// The domain to which the list is restricted, if any.
     pub(crate) domain: Option<DomainId>,
 }
 
-/// A list.
 pub(crate) type List = Arc<Held<Entry>>;
 
-/// A list that was asked for at some time.
 struct Stored {
     key: ListKey,
     list: List,
@@ -50,21 +48,21 @@ struct Stored {
 }
 
 struct Kept {
-    /// In the order in which they were asked for.
+    /// The lists, least recently used first.
     lists: VecDeque<Stored>,
     updates: Receiver<Update>,
-    /// Rises with each change of the directory.
+    /// Incremented whenever the directory changes.
     generation: u64,
 }
 
-/// The lists of one node. They give way to whatever else needs the shelf.
+/// The cached lists of one node. They are evicted when anything else needs capacity in the pool.
 pub(crate) struct Lists {
     kept: Mutex<Kept>,
     shelf: Shelf,
 }
 
 impl Kept {
-    /// Forgets everything if the directory has changed, and what nobody has asked for in a while.
+    /// Clears the cache if the directory has changed, and evicts idle lists.
     fn follow(&mut self, now: Instant) {
         let mut changed = false;
         loop {
@@ -91,18 +89,18 @@ impl Kept {
 }
 
 impl Lists {
-    /// No lists yet; `shelf` bounds what they hold.
+    /// Creates an empty cache whose size is bounded by `pool`.
     pub(crate) fn new(directory: &Directory, shelf: Shelf) -> Self {
         let kept = Kept { lists: VecDeque::new(), updates: directory.updates(), generation: 0 };
         Self { kept: Mutex::new(kept), shelf }
     }
 
-    /// Gives up what is not of use any more.
+    /// Evicts stale and idle lists.
     pub(crate) fn tidy(&self, now: Instant) {
         self.kept.lock().follow(now);
     }
 
-    /// The list of this key, if it is there; and the generation that a new one belongs to.
+    /// Returns the cached list for this key, if any, and the generation to pass to `insert`.
     pub(crate) fn find(&self, key: &ListKey, now: Instant) -> (Option<List>, u64) {
         let mut kept = self.kept.lock();
         kept.follow(now);
@@ -115,8 +113,8 @@ impl Lists {
         (list, kept.generation)
     }
 
-    /// Room on the shelf for so many entries of `owner`, or of everybody: lists that were asked for longest ago give
-    /// way.
+    /// Reserves pool capacity for `size` entries, evicting the least recently used lists if
+    /// necessary. `owner` is `None` for a shared list.
     pub(crate) fn make_room(
         &self,
         size: usize,
@@ -133,7 +131,8 @@ impl Lists {
         }
     }
 
-    /// Keeps a list that was made in a generation, if nothing has changed since. `None`: there is no room for it.
+    /// Caches a list, unless the directory has changed since `generation`, and returns it. Returns
+    /// `None` if the pool has no capacity for it.
     pub(crate) fn keep(
         &self,
         key: ListKey,

@@ -1,7 +1,8 @@
-//! Which values of an entry are shown where a client asks for matching ones only (RFC 3876).
+//! The matched values control (RFC 3876), which returns only the attribute values that match a
+//! filter.
 //!
-//! Groups have very many values. So all that is asked of an attribute is looked up and brought into normal form once, and
-//! each value once, however many items the client sends.
+//! Groups can have very many values. The filter items are therefore resolved and normalised once
+//! per attribute, and each value is normalised once, however many items the client sends.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -14,20 +15,20 @@ use crate::{
     tree::Tree,
 };
 
-/// What is wanted of each attribute, by OID; of others nothing is.
+/// The value filter for each attribute, by OID. Other attributes return no values.
 #[derive(Debug, Default)]
 pub(crate) struct Matched(BTreeMap<&'static str, Wanted>);
 
-/// The wanted values of one attribute.
+/// Selects the values of one attribute.
 #[derive(Debug, Default)]
 pub(crate) struct Wanted {
-    /// All of them.
+    /// Whether all values are selected.
     all: bool,
-    /// These, as the tree writes them.
+    /// The selected values, spelled exactly as the tree returns them.
     written: HashSet<String>,
-    /// Those with one of these normal forms.
+    /// The selected values, in normalised form.
     equal: HashSet<String>,
-    /// Those that pass one of these.
+    /// Further assertions, any of which selects a value.
     tests: Vec<Test>,
 }
 
@@ -47,7 +48,7 @@ impl Matched {
                 }
             }
             Filter::WithDn(inner) => self.add(*inner, tree),
-            // no simple items, or nobody has such a value
+            // These are not simple items, or no entry has such a value.
             Filter::And(_)
             | Filter::Or(_)
             | Filter::Not(_)
@@ -56,7 +57,8 @@ impl Matched {
         }
     }
 
-    /// What is wanted of an attribute. `None`: nothing, so that its values need not be read.
+    /// Returns the filter for an attribute. `None` means that no values are selected, so they need
+    /// not be read.
     pub(crate) fn of(&self, attribute: &AttributeSpec) -> Option<&Wanted> {
         self.0.get(attribute.oid)
     }
@@ -72,7 +74,6 @@ impl Wanted {
         }
     }
 
-    /// Whether a value is one of them.
     pub(crate) fn has(&self, rule: Rule, value: &str, tree: &Tree) -> bool {
         if self.all || self.written.contains(value) {
             return true;
@@ -87,7 +88,7 @@ impl Wanted {
     }
 }
 
-/// How the tree writes an account in an attribute whose values are accounts.
+/// Returns the value that represents an account in an attribute that refers to accounts.
 fn written(spec: &AttributeSpec, id: AccountId, tree: &Tree) -> Option<String> {
     let entry = tree.directory.entry(id)?;
     Some(match spec.rule {

@@ -1,4 +1,5 @@
-//! Names that clients sign on with, beside addresses: names in the tree, and those that devices have for Active Directory.
+//! Resolves bind names other than addresses: DNs in the tree, and the forms that devices configured
+//! for Active Directory use.
 
 use posthouse_directory::Directory;
 
@@ -7,8 +8,9 @@ use crate::{
     tree::{Tree, signs_on_as},
 };
 
-/// The name that is verified for one that a client gives. What names nobody stays as it is: it is refused by whoever verifies, in
-/// the same time as any unknown name.
+/// Converts a client's bind name to the login name to authenticate. A name that does not resolve is
+/// returned unchanged, so that the authenticator rejects it in the same time as any other unknown
+/// name.
 pub(crate) fn login_name(name: &str, tree: &Tree) -> String {
     let known = match name.split_once('\\') {
         _ if name.contains('=') => Dn::parse(name).and_then(|name| tree.user_at(&name)),
@@ -18,9 +20,10 @@ pub(crate) fn login_name(name: &str, tree: &Tree) -> String {
     known.unwrap_or_else(|| name.to_owned())
 }
 
-/// `EXAMPLE\anna`: the first label of a domain, or all of it, unless a user of a mapped directory has this very name.
+/// Resolves `EXAMPLE\anna`, where the prefix is a domain name or its first label. Returns `None` if
+/// a synchronised user has exactly this login name.
 fn of_domain(domain: &str, user: &str, directory: &Directory) -> Option<String> {
-    // `EXAMPLE\anna\info`: the shared mailbox behind it is found by whoever verifies
+    // The authenticator resolves the shared mailbox in `EXAMPLE\anna\info`.
     if user.contains('\\') || directory.login(&format!("{domain}\\{user}")).is_some() {
         return None;
     }
@@ -45,7 +48,7 @@ mod tests {
 
     use super::*;
 
-    /// A directory gives `mueller@example.test` to somebody else than the user `mueller`.
+    /// The source assigns `mueller@example.test` to a user other than `mueller`.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn an_entry_signs_on_as_itself_whoever_has_the_address() {
         let folder = tempfile::tempdir().unwrap();
@@ -132,7 +135,7 @@ mod tests {
             let entry = directory.entry(id).unwrap();
             assert_eq!(tree.sign_on_name(&entry.view()), name);
         }
-        // a shared mailbox behind the name is for whoever verifies
+        // A shared mailbox suffix is left to the authenticator.
         assert_eq!(login_name("EXAMPLE\\mueller\\info", &tree), "EXAMPLE\\mueller\\info");
     }
 }

@@ -1,4 +1,5 @@
-//! What a filter says about whom it can match at all, so that the directory's index is asked before anybody is looked at.
+//! Derives index terms from a filter, so that the directory's index narrows the candidates before
+//! the filter is evaluated.
 
 use posthouse_directory::{AccountId, name::search_form};
 
@@ -7,26 +8,26 @@ use crate::{
     schema::{AttributeSpec, Kinds},
 };
 
-/// What stands before an address in `proxyAddresses`.
+/// The prefix of an address in `proxyAddresses`.
 const SMTP: &str = "smtp:";
-/// Most texts that people are narrowed down by.
 const MAX_NEEDLES: usize = 64;
 
-/// What narrows people down: everybody whom the filter can match has one of these.
+/// Terms of which every entry that can match the filter has at least one.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Needles {
-    /// A text in name, address or telephone number.
+    /// Substrings of a name, an address or a telephone number.
     Texts(Vec<String>),
-    /// An address.
+    /// Complete addresses.
     Addresses(Vec<String>),
-    /// It is this account.
+    /// A single account.
     Account(AccountId),
-    /// Nobody can match.
+    /// No account can match.
     Nobody,
 }
 
 impl Needles {
-    /// How much it narrows down: an address names one, a long text few.
+    /// Estimates how selective the terms are. An address selects one account, and a long substring
+    /// selects few.
     fn strength(&self) -> usize {
         match self {
             Self::Texts(texts) => texts.iter().map(String::len).min().unwrap_or(0),
@@ -34,7 +35,7 @@ impl Needles {
         }
     }
 
-    /// What everybody has who has one of either; `None` if the index cannot be asked for both.
+    /// Returns terms that cover both alternatives, or `None` if one index query cannot.
     fn or(self, other: Self) -> Option<Self> {
         Some(match (self, other) {
             (Self::Nobody, other) | (other, Self::Nobody) => other,
@@ -57,7 +58,8 @@ impl Needles {
 }
 
 impl Filter {
-    /// Whether it asks only for names, addresses, numbers and kinds: what an entry has itself, and in few bytes.
+    /// Returns whether the filter tests only names, addresses, telephone numbers and kinds, which
+    /// are short values stored in the entry itself.
     pub(crate) fn is_light(&self) -> bool {
         match self {
             Self::And(parts) | Self::Or(parts) => parts.iter().all(Self::is_light),
@@ -68,7 +70,7 @@ impl Filter {
         }
     }
 
-    /// What narrows people down; `None` if all must be looked at.
+    /// Returns the index terms, or `None` if a full scan is needed.
     pub(crate) fn needles(&self) -> Option<Needles> {
         match self {
             Self::And(all) => all.iter().filter_map(Self::needles).max_by_key(Needles::strength),
@@ -78,7 +80,8 @@ impl Filter {
                 (needles.len() <= MAX_NEEDLES).then_some(needles)
             }
             Self::Item(spec, test) => test.needles(spec),
-            // never true, whatever it is a part of but of `Not`, which narrows nothing down
+            // An undefined item is never true. `Not` does not descend to here, because it yields no
+            // terms.
             Self::Undefined => Some(Needles::Nobody),
             Self::Kinds(kinds) if kinds.and(Kinds::ACCOUNTS) == Kinds::NONE => {
                 Some(Needles::Nobody)
@@ -103,7 +106,7 @@ impl Test {
                 first.strip_prefix(SMTP).and_then(text)
             }
             ("proxyAddresses", _) => None,
-            // the domain of a login name need not be that of an address
+            // The domain of a login name need not be that of an address.
             ("uid" | "sAMAccountName" | "userPrincipalName", _) => {
                 text(self.needle()?.split('@').next().unwrap_or_default())
             }

@@ -1,11 +1,12 @@
-//! Octets in requests that are no text in UTF-8. Filters are read as texts, so each of these octets travels in them as a
-//! character for private use: an `objectGUID` comes through whole, and names of old devices can still be read.
+//! Handles request values that are not valid UTF-8. Filters are decoded as strings, so each invalid
+//! octet is escaped as a private-use character. This preserves `objectGUID` values and keeps the
+//! names sent by legacy devices readable.
 
 use std::borrow::Cow;
 
 use crate::ber::{self, element};
 
-/// The character that stands for octet 0; the others follow.
+/// The character that represents octet 0. The other octets follow it.
 const FIRST: u32 = 0x10_F700;
 
 fn to_text(octets: &[u8]) -> String {
@@ -22,7 +23,7 @@ fn octet(c: char) -> Option<u8> {
     u32::from(c).checked_sub(FIRST).and_then(|octet| u8::try_from(octet).ok())
 }
 
-/// The octets that a text of a request stands for.
+/// Returns the original octets of an escaped string.
 pub(crate) fn of(text: &str) -> Vec<u8> {
     let mut octets = Vec::with_capacity(text.len());
     for c in text.chars() {
@@ -34,7 +35,7 @@ pub(crate) fn of(text: &str) -> Vec<u8> {
     octets
 }
 
-/// A text as who sent it means it: what is not UTF-8 is Latin-1, which telephones and scanners of the days before send.
+/// Interprets the escaped octets as Latin-1, which legacy telephones and scanners send.
 pub(crate) fn as_text(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || !text.chars().any(|c| octet(c).is_some()) {
         return Cow::Borrowed(text);
@@ -42,14 +43,15 @@ pub(crate) fn as_text(text: &str) -> Cow<'_, str> {
     text.chars().map(|c| octet(c).map_or(c, char::from)).collect::<String>().into()
 }
 
-/// Elements of BER with all that should be text as text. Their nesting has been looked at before.
+/// Re-encodes BER elements with all their strings escaped. The caller must already have checked the
+/// nesting depth.
 pub(crate) fn readable(mut elements: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(elements.len());
     while !elements.is_empty() {
         let (found, content, rest) = element(elements).ok()?;
         let content = match found.tag {
             tag if tag & 0x20 != 0 => readable(content)?.into(),
-            // OCTET STRING, and those with tags of their own in filters
+            // These tags are OCTET STRING and the context-specific strings in filters.
             0x04 | 0x80..=0x83 | 0x87 => to_text(content).into_bytes().into(),
             _ => Cow::Borrowed(content),
         };

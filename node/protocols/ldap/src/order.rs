@@ -1,4 +1,4 @@
-//! Sorting what was found (RFC 2891), and places in sorted lists.
+//! Server-side sorting (RFC 2891) and the positioning of virtual list views.
 
 use std::cmp::{Ordering, Reverse};
 
@@ -11,18 +11,18 @@ use crate::{
     tree::{Entry, Shown, Tree},
 };
 
-/// One key that is sorted by.
 struct Key {
     spec: &'static AttributeSpec,
     reverse: bool,
-    /// For texts in a language; other values are compared in their normal form.
+    /// The collation for text values. Other values are compared in normalised form.
     collation: Option<Collation>,
 }
 
-/// What entries are sorted by, looked up.
+/// The resolved sort keys of a search.
 pub(crate) struct Order(Vec<Key>);
 
-/// A value as it is compared. Entries without the attribute come last, whatever the direction (RFC 2891 §2.2).
+/// A comparable attribute value. Entries without the attribute sort last in either direction
+/// (RFC 2891 §2.2).
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     Up(Vec<u8>),
@@ -31,15 +31,16 @@ enum Place {
 }
 
 impl Order {
-    /// Looks keys up. `default` is the language of texts for which none is asked. By what nobody has, all are equal.
+    /// Resolves the sort keys. `default` is the language for keys that specify none. A key on a
+    /// known attribute that no entry has is ignored.
     pub(crate) fn new(keys: &[SortKey], default: &str) -> Result<Self, Unsorted> {
         let nobodys = |name: &str| attribute(name).is_none() && is_known(name);
         let keys = keys.iter().filter(|key| !nobodys(key.attribute.trim()));
         keys.map(|key| Key::new(key, default)).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Sorts entries; those that are equal by their id, so that the order is the same every time. `None`: `late` ended
-    /// it.
+    /// Sorts entries, breaking ties by id so that the order is reproducible. Returns `None` if
+    /// `should_stop` interrupted the sort.
     pub(crate) fn sort(
         &self,
         entries: Vec<Entry>,
@@ -59,8 +60,8 @@ impl Order {
         Some(keyed.into_iter().map(|(_, entry)| entry).collect())
     }
 
-    /// Which entries of a sorted list a client sees: from and to, and the position of the target, counted from 1.
-    /// `None`: positions begin with 1.
+    /// Returns the window of a sorted list that a VLV request selects, or `None` if the offset
+    /// is 0.
     pub(crate) fn view(&self, list: &[Entry], view: &View, tree: &Tree) -> Option<Part> {
         let total = u32::try_from(list.len()).unwrap_or(u32::MAX);
         let position = match &view.target {
@@ -74,7 +75,8 @@ impl Order {
         Some(Part { from, to: (last as usize).max(from), position, total })
     }
 
-    /// Position of the first entry that is not before `value` by the first key; one beyond the last if all are.
+    /// Returns the 1-based position of the first entry whose primary key is not before `value`, or
+    /// the position after the last entry.
     fn first_from(&self, list: &[Entry], value: &str, tree: &Tree) -> u32 {
         let Some(key) = self.0.first() else { return 1 };
         let wanted = key.place(value);
@@ -84,7 +86,7 @@ impl Order {
     }
 }
 
-/// A part of a list.
+/// A range of a sorted list, with the 1-based position of the target and the list size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) from: usize,
@@ -93,8 +95,8 @@ pub(crate) struct Part {
     pub(crate) total: u32,
 }
 
-/// The position in a list of `total` that is as far along as `offset` is in what the client takes for `count` entries
-/// (draft-ietf-ldapext-ldapv3-vlv-09 §6.1.1). Beyond the last: one more than there are.
+/// Scales `offset` from the client's estimate of `count` entries to the actual `total`
+/// (draft-ietf-ldapext-ldapv3-vlv-09 §6.1.1). An offset beyond the end gives `total` + 1.
 fn place_among(offset: u32, count: u32, total: u32) -> u32 {
     let beyond = total.saturating_add(1);
     if count == 0 || count == total || offset == 1 {
@@ -119,11 +121,11 @@ impl Key {
             }
             None => (spec.rule == Rule::CaseIgnore).then_some(default),
         };
-        // names have no order (RFC 4517 §4.2), and those of members are many
+        // DNs have no ordering (RFC 4517 §4.2), and a group has many member DNs.
         if matches!(spec.rule, Rule::Octets | Rule::Dn) {
             return Err(Unsorted::Rule(key.attribute.clone()));
         }
-        // a setting that is no language tag must not keep anybody from sorting
+        // An invalid language setting must not prevent sorting.
         let collation = language.and_then(|tag| Collation::new(tag).or_else(|| Collation::new("")));
         Ok(Self { spec, reverse: key.reverse, collation })
     }
@@ -146,7 +148,8 @@ impl Key {
     }
 }
 
-/// Whether an ordering rule is the one that an attribute without a language has (RFC 4517 §4.2).
+/// Returns whether `rule` is the standard ordering rule of an attribute that is not text
+/// (RFC 4517 §4.2).
 fn is_own(rule: &str, own: Rule) -> bool {
     let known: &[&str] = match own {
         Rule::Time => &["generalizedtimeorderingmatch", "2.5.13.28"],
@@ -182,13 +185,13 @@ mod tests {
             (50, 100, 100, 50),
             (100, 100, 100, 100),
             (500, 0, 100, 101),
-            // the client believes that there are 200
+            // The client estimates 200 entries.
             (1, 200, 100, 1),
             (100, 200, 100, 50),
             (200, 200, 100, 100),
             (300, 200, 100, 100),
             (2, 1_000, 100, 1),
-            // nothing there
+            // The list is empty.
             (1, 0, 0, 1),
             (5, 10, 0, 1),
             (u32::MAX, u32::MAX - 1, u32::MAX, u32::MAX),

@@ -1,4 +1,5 @@
-//! The contacts that users keep in their own address books. They are read from the store when their owner searches, and kept for the next search.
+//! The personal contacts in users' own address books. They are loaded from the store when their
+//! owner searches, and cached for later searches.
 
 use std::{
     collections::HashMap,
@@ -17,39 +18,41 @@ use tokio::sync::Semaphore;
 mod card;
 pub(crate) use card::is_personal;
 
-/// Most contacts of one user that are shown.
+/// The maximum number of contacts per user.
 const MAX_CONTACTS: usize = 10_000;
-/// Most that a node keeps for all users; those of whoever has not searched for longest go.
+/// The maximum number of contacts that a node caches for all users. Those of the least recently
+/// active user are evicted first.
 const MAX_KEPT: usize = 200_000;
-/// Larger cards, which are so for their photo, are not read.
+/// Larger vCards, whose size is due to a photo, are skipped.
 const MAX_CARD: u32 = 2 << 20;
-/// For so long nobody asks the store again: programs search at each letter that is typed.
+/// The store is not queried again within this time, because clients search on every keystroke.
 const FRESH: Duration = Duration::from_secs(3);
-/// So long a search waits for the store. It goes on with what is known, and the company is found all the same.
+/// How long a search waits for the store. It then continues with the cached contacts, and still
+/// finds the company's entries.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Users whose cards are read at a time.
+/// The maximum number of users whose vCards are loaded concurrently.
 const AT_ONCE: usize = 4;
 
-/// The contacts of one user at some time.
+/// A snapshot of one user's contacts.
 #[derive(Default)]
 pub(crate) struct Contacts {
-    /// Address books with their validity and modseq: differs whenever the contacts do.
+    /// The id, validity and modseq of each address book. The list changes whenever the contacts do.
     pub(crate) state: Vec<(FolderId, u32, ModSeq)>,
     pub(crate) entries: Vec<PersonEntry>,
-    /// Which version each of the entries was made of.
+    /// The object version from which each entry was built.
     versions: Vec<(ObjectId, ModSeq)>,
 }
 
 struct Kept {
-    /// `None`: the store has never answered.
+    /// The contacts, or `None` if the store has not yet responded.
     contacts: Option<Arc<Contacts>>,
-    /// When the store was asked last.
+    /// When the store was last queried.
     asked: Instant,
-    /// Open until it has answered.
+    /// A channel that stays open until the store has responded.
     reading: tokio::sync::watch::Receiver<()>,
 }
 
-/// Those of all users who have searched lately.
+/// The cached contacts of the users who have searched recently.
 pub(crate) struct Personal {
     stores: Stores,
     kept: Mutex<HashMap<AccountId, Kept>>,
@@ -61,15 +64,15 @@ impl Personal {
         Self { stores, kept: Mutex::default(), turns: Semaphore::new(AT_ONCE) }
     }
 
-    /// The contacts of a user. `None`: they are not known, because their store does not answer.
+    /// Returns a user's contacts, or `None` if none are cached and the store does not respond.
     pub(crate) async fn of(self: &Arc<Self>, owner: AccountId) -> Option<Arc<Contacts>> {
         let (mut reading, asked) = self.ask(owner);
-        // ends when the reader drops its side
+        // The wait ends when the loading task drops the sender.
         let _ = tokio::time::timeout_at((asked + PATIENCE).into(), reading.changed()).await;
         self.kept.lock().get(&owner)?.contacts.clone()
     }
 
-    /// Lets the store be asked, unless that is under way or has just been done.
+    /// Starts a refresh from the store, unless one is in progress or was started recently.
     fn ask(self: &Arc<Self>, owner: AccountId) -> (tokio::sync::watch::Receiver<()>, Instant) {
         let mut kept = self.kept.lock();
         let known = kept.get(&owner);
@@ -110,7 +113,7 @@ impl Personal {
         }
     }
 
-    /// Reads what has changed since `known`.
+    /// Loads the contacts, reusing those in `known` that have not changed.
     async fn read(&self, mailbox: MailboxId, known: Arc<Contacts>) -> Option<Arc<Contacts>> {
         if self.stores.level() < Request::OBJECTS_LEVEL {
             return Some(known);
@@ -158,7 +161,8 @@ impl Personal {
         Some(Arc::new(Contacts { state, entries, versions }))
     }
 
-    /// The next objects, with their bytes if they are named. `after` is `None` behind the last ones.
+    /// Fetches the next page of objects, with their contents if `which` names them. Sets `after` to
+    /// `None` after the last page.
     async fn objects(
         &self,
         (mailbox, folder): (MailboxId, FolderId),

@@ -1,4 +1,5 @@
-//! Extensible matching: an attribute compared by a rule of the client's choice.
+//! Extensible match filters, which compare an attribute with a matching rule that the client
+//! chooses.
 
 use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion};
 
@@ -8,16 +9,16 @@ use crate::{
     tree::Tree,
 };
 
-/// What a matching rule compares, by name or OID (RFC 4517 §4.2).
+/// A matching rule that a client can name, by descriptor or OID (RFC 4517 §4.2).
 #[derive(Clone, Copy)]
 enum Matching {
     By(Rule),
     Exact,
-    /// Bits of a number (MS-ADTS §3.1.1.3.4.4): all or any.
+    /// Tests all or any of the bits of an integer (MS-ADTS §3.1.1.3.4.4).
     Bits {
         all: bool,
     },
-    /// As equality of names, by way of other groups too (LDAP_MATCHING_RULE_IN_CHAIN).
+    /// DN equality that follows nested groups (LDAP_MATCHING_RULE_IN_CHAIN).
     Chain,
 }
 
@@ -60,7 +61,7 @@ pub(crate) fn extensible(
     if assertion.dn_attributes { Filter::WithDn(Box::new(filter)) } else { filter }
 }
 
-/// An attribute compared by a rule, or by its own.
+/// Compiles a match with the given rule, or with the attribute's own equality rule.
 fn ruled(spec: &'static AttributeSpec, rule: Option<Matching>, value: &str, tree: &Tree) -> Filter {
     let test = match rule {
         None => return equal(spec, value, tree),
@@ -76,7 +77,7 @@ fn ruled(spec: &'static AttributeSpec, rule: Option<Matching>, value: &str, tree
             let Filter::Item(_, Test::Account(member)) = filter else { return filter };
             Some(Test::OneOf(tree.directory.groups(member)))
         }
-        // groups of groups count in any case
+        // `memberOf` always includes nested groups.
         Some(Matching::Chain) if spec.rule == Rule::Dn => return equal(spec, value, tree),
         Some(_) => None,
     };

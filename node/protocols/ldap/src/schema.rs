@@ -1,5 +1,5 @@
-//! What attributes are: what they are called, how they are compared, where they come from. Search results, filters, the
-//! subschema and the guide are derived from the one table of them, [`ATTRIBUTES`].
+//! The schema: the names, matching rules and value sources of the attributes. Search results,
+//! filters, the subschema and the guide are all derived from one table, [`ATTRIBUTES`].
 
 mod attributes;
 mod elsewhere;
@@ -15,7 +15,7 @@ pub(crate) use values::generalized_time;
 
 use crate::tree::Tree;
 
-/// How values are compared (RFC 4517 §4.2).
+/// How attribute values are compared (RFC 4517 §4.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// caseIgnoreMatch, with ordering and substrings.
@@ -28,18 +28,17 @@ pub enum Rule {
     ObjectIdentifier,
     /// uuidMatch.
     Uuid,
-    /// octetStringMatch of a UUID as Active Directory writes it.
+    /// octetStringMatch on a UUID in Active Directory's byte order.
     Guid,
-    /// integerMatch, with ordering and the rules for bits.
+    /// integerMatch, with ordering and the bitwise rules.
     Integer,
     /// generalizedTimeMatch, with ordering.
     Time,
-    /// Only given out, never compared.
+    /// Binary values that are returned but never compared.
     Octets,
 }
 
 impl Rule {
-    /// Every one.
     pub const ALL: &[Self] = &[
         Self::CaseIgnore,
         Self::Telephone,
@@ -52,7 +51,7 @@ impl Rule {
         Self::Octets,
     ];
 
-    /// LDAPSyntaxDescription (RFC 4512 §4.1.5).
+    /// Returns the LDAPSyntaxDescription (RFC 4512 §4.1.5).
     fn syntax(self) -> String {
         let name = match self {
             Self::CaseIgnore => "Directory String",
@@ -67,7 +66,7 @@ impl Rule {
         format!("( {} DESC '{name}' )", self.parts().0)
     }
 
-    /// OID of the syntax, names of equality, ordering and substrings rules.
+    /// Returns the syntax OID, and the equality, ordering and substrings rules in schema notation.
     fn parts(self) -> (&'static str, &'static str) {
         match self {
             Self::CaseIgnore => (
@@ -97,32 +96,31 @@ impl Rule {
     }
 }
 
-/// When an attribute is given out.
+/// Determines which attribute selections return an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
-    /// With `*` or no selection.
+    /// The attribute is returned for `*` or an empty selection.
     User,
-    /// With `+` or by name.
+    /// The attribute is returned for `+` or when requested by name.
     Operational,
-    /// By name only: large, or costly to read.
+    /// The attribute is returned only when requested by name, for example because it is large or
+    /// expensive to read.
     Named,
 }
 
-/// One attribute.
+/// The definition of one attribute type.
 pub struct AttributeSpec {
-    /// Names, the first is the one that is given out.
+    /// The attribute's names. The first is the primary name.
     pub names: &'static [&'static str],
-    /// Object identifier.
     pub oid: &'static str,
-    /// How it is compared.
     pub rule: Rule,
-    /// When it is given out.
+    /// Which attribute selections return the attribute.
     pub given: Use,
-    /// Whether the directory can search people by parts of it without looking at everybody.
+    /// Whether the directory's index supports substring searches on the attribute.
     pub searched: bool,
-    /// What it shows, for the guide.
+    /// The description in the guide.
     pub description: &'static str,
-    /// Values of a person, group or contact.
+    /// Computes the values for a user, group or contact.
     pub(crate) values: fn(&AccountView<'_>, &Tree) -> Vec<String>,
 }
 
@@ -133,12 +131,12 @@ impl std::fmt::Debug for AttributeSpec {
 }
 
 impl AttributeSpec {
-    /// The name that is given out.
+    /// Returns the primary name.
     pub fn name(&self) -> &'static str {
         self.names.first().copied().unwrap_or_default()
     }
 
-    /// AttributeTypeDescription (RFC 4512 §4.1.2).
+    /// Returns the AttributeTypeDescription (RFC 4512 §4.1.2).
     pub fn description(&self) -> String {
         let (syntax, rules) = self.rule.parts();
         let names: Vec<String> = self.names.iter().map(|name| format!("'{name}'")).collect();
@@ -153,23 +151,23 @@ impl AttributeSpec {
 }
 
 impl AttributeSpec {
-    /// Whether its values are names of members.
+    /// Returns whether this is the `member` attribute.
     pub(crate) fn is_member(&self) -> bool {
         self.name() == "member"
     }
 
-    /// Whether equality with an account means the entry itself.
+    /// Returns whether the attribute's value identifies the entry itself.
     pub(crate) fn is_itself(&self) -> bool {
         matches!(self.name(), "distinguishedName" | "entryDN" | "objectGUID" | "entryUUID")
     }
 
-    /// Whether its value is the photo, which must be read first.
+    /// Returns whether the value is the photo, which must be loaded separately.
     pub(crate) fn is_photo(&self) -> bool {
         matches!(self.name(), "jpegPhoto" | "thumbnailPhoto")
     }
 }
 
-/// Matching rules: OID, name, and the syntax that they are for (RFC 4517 §4.2).
+/// The OID, name and syntax of each matching rule (RFC 4517 §4.2).
 const MATCHING_RULES: &[(&str, &str, Rule)] = &[
     ("2.5.13.0", "objectIdentifierMatch", Rule::ObjectIdentifier),
     ("2.5.13.1", "distinguishedNameMatch", Rule::Dn),
@@ -189,13 +187,13 @@ const MATCHING_RULES: &[(&str, &str, Rule)] = &[
     ("1.2.840.113556.1.4.1941", "distinguishedNameMatchInChain", Rule::Dn),
 ];
 
-/// The schema (RFC 4512 §4.2), attribute by attribute.
+/// Returns the attributes of the subschema subentry (RFC 4512 §4.2).
 pub(crate) fn subschema() -> Vec<(&'static str, Vec<String>)> {
     let rule = |(oid, name, rule): &(&str, &str, Rule)| {
         format!("( {oid} NAME '{name}' SYNTAX {} )", rule.parts().0)
     };
     let mut syntaxes: Vec<String> = Rule::ALL.iter().map(|rule| rule.syntax()).collect();
-    // two rules have the same
+    // Two rules share one syntax.
     syntaxes.sort();
     syntaxes.dedup();
     vec![
@@ -208,14 +206,14 @@ pub(crate) fn subschema() -> Vec<(&'static str, Vec<String>)> {
     ]
 }
 
-/// The attribute of a name or OID, in any case.
+/// Looks up an attribute by OID or case-insensitive name.
 pub fn attribute(name: &str) -> Option<&'static AttributeSpec> {
     ATTRIBUTES
         .iter()
         .find(|a| a.oid == name || a.names.iter().any(|n| n.eq_ignore_ascii_case(name)))
 }
 
-/// Object classes: name, and description (RFC 4512 §4.1.1).
+/// The name and the ObjectClassDescription (RFC 4512 §4.1.1) of each object class.
 pub const OBJECT_CLASSES: &[(&str, &str)] = &[
     ("top", "( 2.5.6.0 NAME 'top' ABSTRACT MUST objectClass )"),
     ("person", "( 2.5.6.6 NAME 'person' SUP top STRUCTURAL MUST ( sn $ cn ) MAY telephoneNumber )"),

@@ -1,4 +1,5 @@
-//! Which entries a search finds, and what it shows of them. Blocks, but for nothing else than time on a processor.
+//! Evaluates a search against the tree. The code is synchronous but CPU-bound: it never waits for
+//! I/O.
 
 use std::sync::Arc;
 
@@ -15,22 +16,23 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Entries between two looks at the clock.
+/// The number of entries between checks of the deadline.
 pub(crate) const STRIDE: usize = 32;
-/// Steps after which the clock is looked at in any case: some entries are large.
+/// The deadline is also checked after this much cost, because some entries are large.
 const MANY: u64 = 10_000;
 
-/// Entries that a quick search looks at.
+/// The maximum number of entries that an inline search examines.
 const FEW: usize = 2_000;
 
-/// What reaches the log of a device that was set up for another directory.
+/// The diagnostic message for an unknown base. It appears in the log of a device that was
+/// configured for another directory.
 const NO_BASE: &str = "there is no such entry: an empty search base finds everybody";
 
-/// A search that is refused before it begins.
+/// The result code and message with which a search is rejected.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Refusal(pub(crate) LdapResultCode, pub(crate) &'static str);
 
-/// A search, ready to run.
+/// A search with its base resolved and its filter compiled.
 pub(crate) struct Query {
     node: Node,
     scope: Scope,
@@ -39,14 +41,15 @@ pub(crate) struct Query {
     root: Fixed,
 }
 
-/// What a search found, and how it ended: success, sizeLimitExceeded, timeLimitExceeded, adminLimitExceeded.
+/// The matching entries and the result code: success, sizeLimitExceeded, timeLimitExceeded or
+/// adminLimitExceeded.
 pub(crate) struct Found {
     pub(crate) entries: Vec<Entry>,
     pub(crate) code: LdapResultCode,
 }
 
 impl Query {
-    /// Looks up base and filter. `root` is the entry of the empty name.
+    /// Resolves the base and compiles the filter. `root` is the root DSE.
     pub(crate) fn new(
         request: &LdapSearchRequest,
         tree: Tree,
@@ -60,13 +63,14 @@ impl Query {
         Ok(Self { node, scope: request.scope.clone(), filter, tree, root })
     }
 
-    /// Whether it is answered in microseconds: few entries are looked at, and little is asked of them.
+    /// Returns whether the search completes in microseconds, because it examines few entries with a
+    /// cheap filter.
     pub(crate) fn is_quick(&self) -> bool {
         let few = |query| self.tree.directory.effort(&query) <= FEW;
         self.filter.is_light() && self.own().len() <= FEW && self.candidates().is_none_or(few)
     }
 
-    /// Who can match at all; `None`: nobody.
+    /// Returns the index query for the candidate accounts, or `None` if no account can match.
     fn candidates(&self) -> Option<PersonQuery> {
         let mut query = PersonQuery::default();
         match self.filter.needles() {
@@ -79,7 +83,8 @@ impl Query {
         Some(query)
     }
 
-    /// Runs the search: at most `limit` entries; `late` ends it, and so does the last of its steps.
+    /// Runs the search and returns at most `limit` entries. It stops early when `should_stop`
+    /// returns true or the cost limit is reached.
     pub(crate) fn run(&self, limit: usize, late: &dyn Fn() -> bool) -> Found {
         let found = self.look(limit, late);
         let spent = self.tree.steps.is_spent();
@@ -132,12 +137,12 @@ impl Query {
         found
     }
 
-    /// Whether an entry matches; undefined is no.
+    /// Returns whether an entry matches. Undefined counts as no match.
     pub(crate) fn matches(&self, entry: &Shown<'_>) -> bool {
         self.filter.matches(entry, &self.tree) == Some(true)
     }
 
-    /// Adds an entry if what it shows matches; false ends the search.
+    /// Adds the entry to the result if it matches. Returns `false` if the search must stop.
     fn visit(
         &self,
         shown: &Shown<'_>,
@@ -156,7 +161,7 @@ impl Query {
         true
     }
 
-    /// Entries in scope that are no people.
+    /// Returns the entries in scope that are not accounts.
     fn fixed(&self) -> Vec<Fixed> {
         let tree = &self.tree;
         let units = || Unit::ALL.iter().map(|unit| tree.unit(*unit)).collect::<Vec<_>>();
@@ -175,7 +180,7 @@ impl Query {
         }
     }
 
-    /// Contacts of whoever looks that are in scope.
+    /// Returns the bound user's personal contacts that are in scope.
     fn own(&self) -> &[PersonEntry] {
         match (&self.node, &self.scope) {
             (Node::Root, Scope::Subtree | Scope::Children) => self.tree.own(),
@@ -184,7 +189,7 @@ impl Query {
         }
     }
 
-    /// Which people are in scope; `None`: none are.
+    /// Returns which accounts are in scope, or `None` if none are.
     fn people(&self) -> Option<Within> {
         match (&self.node, &self.scope) {
             (_, Scope::Base) | (Node::Root | Node::Base, Scope::OneLevel) => None,
@@ -196,7 +201,7 @@ impl Query {
     }
 }
 
-/// The whole tree, or a part of it.
+/// One organisational unit, or the whole tree.
 struct Within(Option<Unit>);
 
 impl Within {

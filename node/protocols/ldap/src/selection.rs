@@ -1,4 +1,4 @@
-//! Which attributes and values of an entry are shown (RFC 4511 §4.5.1.8, RFC 3876).
+//! Selects the attributes and values that a search returns (RFC 4511 §4.5.1.8, RFC 3876).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,24 +15,23 @@ use crate::{
     tree::{Shown, Tree},
 };
 
-/// Most attributes that are named in one request.
 const MAX_NAMED: usize = 256;
-/// Most values of one attribute in one answer. The rest is asked for by range, as Active Directory has it (MS-ADTS
-/// §3.1.1.3.1.3.3): `member;range=5000-*`.
+/// The maximum number of values of one attribute in a response. Clients fetch the rest by ranged
+/// retrieval, as in Active Directory (MS-ADTS §3.1.1.3.1.3.3): `member;range=5000-*`.
 pub(crate) const MAX_VALUES: usize = 5_000;
 
-/// An attribute that a client names.
+/// An attribute that the client requested by name.
 #[derive(Clone, Debug)]
 struct Named {
-    /// As the client spells it, without a range.
+    /// The name in the client's spelling, without the range option.
     name: String,
     spec: &'static AttributeSpec,
-    /// First and last value that it wants, counted from 0.
+    /// The 0-based indexes of the first and last requested value.
     range: Option<(usize, usize)>,
 }
 
 impl Named {
-    /// `None`: there is no such attribute, or none with these options.
+    /// Parses an attribute description. Returns `None` if the attribute or an option is unknown.
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(';');
         let mut name = parts.next()?.trim().to_owned();
@@ -40,7 +39,8 @@ impl Named {
         let mut range = None;
         for option in parts {
             let option = option.trim().to_ascii_lowercase();
-            // what is octets anyway is given as such (RFC 4522); the name is in each entry, so it must not grow
+            // Binary attributes accept the `binary` option (RFC 4522). It is allowed only once,
+            // because the name is repeated in every entry.
             let octets = matches!(spec.rule, Rule::Guid | Rule::Octets);
             if option == "binary" && octets && !name.contains(';') {
                 name.push_str(";binary");
@@ -54,17 +54,17 @@ impl Named {
     }
 }
 
-/// An attribute that is shown: what it is called, and which of its values are wanted.
+/// An attribute to return: its name in the response, its definition and the requested range.
 type Chosen<'a> = (&'a str, &'static AttributeSpec, Option<(usize, usize)>);
 
-/// Which attributes are shown.
+/// The attribute selection of a search.
 #[derive(Debug, Default)]
 pub(crate) struct Selection {
     user: bool,
     operational: bool,
     named: Vec<Named>,
     types_only: bool,
-    /// Only these values.
+    /// The matched values filter, if the request has one.
     matched: Option<Matched>,
 }
 
@@ -87,7 +87,7 @@ impl Selection {
         selection
     }
 
-    /// How many times an entry's photo is sent.
+    /// Returns how many times each entry's photo is sent.
     pub(crate) fn photos(&self) -> usize {
         if self.matched.is_some() {
             return 0;
@@ -105,7 +105,7 @@ impl Selection {
         }
     }
 
-    /// An entry as it is sent.
+    /// Builds the SearchResultEntry for an entry.
     pub(crate) fn render(
         &self,
         entry: &Shown<'_>,
@@ -139,7 +139,7 @@ impl Selection {
         LdapSearchResultEntry { dn: entry.dn(tree), attributes }
     }
 
-    /// Values that are given, and what the attribute is called then.
+    /// Returns the attribute description for the response, and the values to send.
     fn values(
         &self,
         entry: &Shown<'_>,
@@ -147,7 +147,8 @@ impl Selection {
         tree: &Tree,
     ) -> (String, Vec<String>) {
         if let (Shown::Person(group), true, None) = (entry, spec.is_member(), &self.matched) {
-            // a group may have very many, and each name takes a while to make
+            // A group may have very many members and building a DN is slow, so only those in the
+            // range are built.
             let members = tree.member_entries(group);
             let (name, range) = part(name, members.len(), range);
             let members = members.get(range).unwrap_or_default();
@@ -168,7 +169,6 @@ impl Selection {
     }
 }
 
-/// A value as it is sent.
 fn octets(rule: Rule, value: String) -> Vec<u8> {
     match uuid::Uuid::parse_str(&value) {
         Ok(uuid) if rule == Rule::Guid => uuid.to_bytes_le().to_vec(),
@@ -176,7 +176,7 @@ fn octets(rule: Rule, value: String) -> Vec<u8> {
     }
 }
 
-/// Which of `total` values are given, and what the attribute is called then.
+/// Returns the attribute description for the response, and the range of the `total` values to send.
 fn part(name: &str, total: usize, range: Option<(usize, usize)>) -> (String, Range<usize>) {
     if range.is_none() && total <= MAX_VALUES {
         return (name.to_owned(), 0..total);

@@ -1,5 +1,5 @@
-//! Sockets: moves bytes between clients and sessions, runs sign-ons and searches. Decides nothing but when to give up
-//! on a silent peer.
+//! The network layer. It accepts connections, passes messages between clients and sessions, and
+//! runs binds and searches. Its only policy is when to time out a client.
 
 mod connection;
 mod stream;
@@ -24,34 +24,35 @@ use crate::{
 use connection::Connection;
 use turns::Turns;
 
-/// How long connections may take to end when the service stops.
+/// How long connections may take to close at shutdown.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
-/// Entries that open pages and list views keep in all; 16 bytes each. The share of one user is one search.
+/// The total number of entries retained for paged searches and virtual list views, at 16 bytes
+/// each. One user's share holds one search of the maximum size.
 const MAX_HELD: usize = SHARES * task::MAX_FOUND;
-/// How often lists that nobody asks for any more are looked for.
+/// How often idle lists are evicted from the VLV cache.
 const TIDY: Duration = Duration::from_secs(60);
-/// Pause after the system gave no connection, for want of file descriptors or the like.
+/// The delay after `accept` fails, for example because file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How a listener begins.
+/// How a listener establishes TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// In the clear, with StartTLS (port 389).
+    /// The connection starts in plaintext and offers StartTLS (port 389).
     StartTls,
-    /// TLS from the first byte (port 636).
+    /// The connection uses TLS from the first byte (port 636).
     Tls,
 }
 
-/// How long peers may take. The defaults are for real life.
+/// The timeouts for clients. The defaults are meant for production.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// For the TLS handshake.
+    /// The timeout for the TLS handshake.
     pub handshake: Duration,
-    /// For one message, from its first byte.
+    /// The timeout for receiving one message, from its first byte.
     pub message: Duration,
-    /// From connecting to signing on.
+    /// The time allowed between connecting and a successful bind.
     pub sign_on: Duration,
-    /// For reading what was sent to them.
+    /// The timeout for the client to accept written data.
     pub write: Duration,
 }
 
@@ -66,26 +67,25 @@ impl Default for Patience {
     }
 }
 
-/// What the service works with; shared by its listeners.
+/// The state that all listeners of the LDAP server share.
 pub struct Context {
     directory: Directory,
     authenticator: Authenticator,
     tls: ServerTls,
     gate: Gate,
     turns: Turns,
-    /// What users have had lately.
     budget: Budget,
-    /// List views, and room for the rests of paged searches.
+    /// The cached virtual list views, and the pool for the remaining results of paged searches.
     lists: Lists,
-    /// Contacts of users; `None`: there are no mailboxes.
+    /// The users' personal contacts, or `None` if there are no stores.
     personal: Option<Arc<Personal>>,
-    /// What one search may cost.
+    /// The cost limit of one search.
     steps: u64,
     patience: Patience,
 }
 
 impl Context {
-    /// A service on this node. `gate` counts the connections of all listeners of the address book.
+    /// Creates the context. `connection_limiter` counts the connections of all LDAP listeners.
     pub fn new(
         directory: Directory,
         authenticator: Authenticator,
@@ -111,28 +111,28 @@ impl Context {
         }
     }
 
-    /// The same with the contacts that users keep in these stores, each for their owner.
+    /// Enables personal contacts from these stores. Each user sees only their own.
     pub fn with_stores(self, stores: Stores) -> Self {
         Self { personal: Some(Arc::new(Personal::new(stores))), ..self }
     }
 
-    /// The same with room for so many entries in all open pages and list views.
+    /// Sets the total number of entries that paged searches and virtual list views may retain.
     pub fn with_room(self, entries: usize) -> Self {
         Self { lists: Lists::new(&self.directory, Shelf::new(entries)), ..self }
     }
 
-    /// The same with so many steps for one search: values that it reads, makes or compares.
+    /// Sets the cost limit of one search: the number of values that it may read, build or compare.
     pub fn with_steps(self, steps: u64) -> Self {
         Self { steps, ..self }
     }
 
-    /// The same with other times.
     pub fn with_patience(self, patience: Patience) -> Self {
         Self { patience, ..self }
     }
 }
 
-/// Serves connections of a listener until `stop`, then tells its clients and returns.
+/// Serves a listener until `stop` is cancelled, then sends its clients a notice of disconnection
+/// and returns.
 pub async fn serve(
     listener: TcpListener,
     mode: Mode,

@@ -1,4 +1,5 @@
-//! What a connection may do, in which order. Knows no socket, no clock and no directory: events in, actions out.
+//! The LDAP session state machine, which decides what a connection may do and in which order. It
+//! has no socket, clock or directory: it takes events and returns actions.
 
 mod reply;
 #[cfg(test)]
@@ -30,20 +31,20 @@ pub(crate) const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 /// Cancel (RFC 3909).
 pub(crate) const CANCEL: &str = "1.3.6.1.1.8";
 
-/// Searches that one connection may have under way.
+/// The maximum number of outstanding searches per connection.
 pub(crate) const MAX_SEARCHES: usize = 4;
-/// Paged searches that one connection may leave open; the oldest gives way.
+/// The maximum number of open paged searches per connection. The oldest is evicted first.
 const MAX_OPEN_PAGES: usize = 4;
-/// Failed sign-ons after which a connection is closed.
+/// The number of failed binds after which the connection is closed.
 const MAX_FAILURES: u32 = 5;
-/// Longest name or SASL token in a bind, in bytes.
+/// The maximum length of the name in a bind request, in bytes.
 const MAX_NAME: usize = 1_024;
 
-/// Who is signed on.
+/// The user as whom the connection is bound.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Bound {
     pub(crate) account: AccountId,
-    /// Authorization identity (RFC 4513 §5.2.1.8): `u:` and the address.
+    /// The authorization identity (RFC 4513 §5.2.1.8): `u:` followed by the address.
     pub(crate) identity: String,
 }
 
@@ -51,27 +52,27 @@ pub(crate) struct Bound {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Job {
     pub(crate) id: i32,
-    /// Who asks; `None`: a stranger, who is shown the root only.
+    /// The bound user, or `None` for an unauthenticated client, which may read only the root DSE.
     pub(crate) account: Option<AccountId>,
     pub(crate) request: LdapSearchRequest,
     pub(crate) controls: Controls,
-    /// Rest of an earlier page.
+    /// The remaining results of a paged search that this request continues.
     pub(crate) resume: Option<Rest>,
 }
 
 impl Job {
-    /// Entries of one page, if there are several.
+    /// Returns the page size if the search is paged.
     pub(crate) fn page(&self) -> Option<usize> {
         self.controls.paged.as_ref().map(|paged| paged.size).filter(|size| *size > 0)
     }
 }
 
-/// Entries of a paged search that were not sent yet: those from `from` on.
+/// The results of a paged search. The entries starting at `from` have not been sent yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Rest {
     pub(crate) entries: Arc<Held<Entry>>,
     pub(crate) from: usize,
-    /// How the last page ends: the client may have asked for fewer entries than there are.
+    /// The result code of the last page, which reflects the client's size limit.
     pub(crate) code: Code,
 }
 
@@ -81,7 +82,7 @@ impl PartialEq for Rest {
     }
 }
 
-/// How a search ended.
+/// The result of a search.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub(crate) id: i32,
@@ -89,30 +90,31 @@ pub(crate) struct Ended {
     pub(crate) message: String,
     pub(crate) rest: Option<Rest>,
     pub(crate) sorted: Option<Result<(), Unsorted>>,
-    /// Position and number of entries of a list view.
+    /// The target position and the list size of a virtual list view.
     pub(crate) view: Option<Result<(u32, u32), NoView>>,
 }
 
 impl Ended {
-    /// The end of a search that found nothing, or could not.
+    /// Creates a result without response controls or remaining entries.
     pub(crate) fn with(id: i32, code: Code, message: impl Into<String>) -> Self {
         Self { id, code, message: message.into(), rest: None, sorted: None, view: None }
     }
 }
 
-/// What is to be done.
+/// An action that the connection performs for the session.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Action {
     Send(Box<LdapMsg>),
-    /// Begin TLS. What was read beyond the request is an attack.
+    /// Starts TLS. Any data buffered after the request is treated as an injection attack.
     StartTls,
-    /// Verify a password and report with [`Session::on_bind`].
+    /// Verifies a password. The result is reported to [`LdapSession::on_bind`].
     Password {
         id: i32,
         name: String,
         password: String,
     },
-    /// Start (with a mechanism) or go on with a SASL exchange, and report with [`Session::on_bind`].
+    /// Starts a SASL exchange if `mechanism` is set, and otherwise continues it. The result is
+    /// reported to [`LdapSession::on_bind`].
     Sasl {
         id: i32,
         mechanism: Option<String>,
@@ -123,17 +125,17 @@ pub(crate) enum Action {
         id: i32,
         request: LdapCompareRequest,
     },
-    /// End a search without an answer.
+    /// Cancels a search without sending a response.
     Stop(i32),
     Close,
 }
 
-/// What comes of a bind.
+/// The result of one step of a bind.
 #[derive(Debug)]
 pub(crate) enum BindStep {
-    /// SASL goes on with this challenge.
+    /// The SASL exchange continues with this challenge.
     Challenge(Vec<u8>),
-    /// Signed on; last data of SASL.
+    /// The bind succeeded, with optional final SASL data.
     Done(Bound, Option<Vec<u8>>),
     Failed(Reason),
 }
@@ -144,11 +146,11 @@ struct Page {
     rest: Rest,
 }
 
-/// One connection.
+/// The protocol state of one connection.
 pub(crate) struct Session {
     tls: bool,
     bound: Option<Bound>,
-    /// Mechanism of the SASL exchange that waits for the client.
+    /// The mechanism of the SASL exchange that is waiting for the client.
     sasl: Option<String>,
     failures: u32,
     searches: HashMap<i32, Option<LdapSearchRequest>>,
@@ -167,22 +169,21 @@ impl Session {
         }
     }
 
-    /// Whether the connection is under TLS.
     pub(crate) fn is_tls(&self) -> bool {
         self.tls
     }
 
-    /// Who is signed on.
     pub(crate) fn bound(&self) -> Option<&Bound> {
         self.bound.as_ref()
     }
 
-    /// Whether searches are under way.
+    /// Returns whether any search is outstanding.
     pub(crate) fn is_busy(&self) -> bool {
         !self.searches.is_empty()
     }
 
-    /// A request came, of somebody who may still be signed on.
+    /// Handles a request. The caller has checked that the bound user's session has not been
+    /// revoked.
     pub(crate) fn on_request(&mut self, request: Request) -> Vec<Action> {
         let answer = Answer::to(request.id, request.operation);
         if request.operation == Operation::Unbind {
@@ -215,7 +216,8 @@ impl Session {
     }
 
     fn bind(&mut self, answer: Answer, bind: LdapBindRequest) -> Vec<Action> {
-        // a bind ends what is under way, and whoever was signed on no longer is (RFC 4511 §4.2.1)
+        // A bind abandons outstanding operations and resets the connection to anonymous
+        // (RFC 4511 §4.2.1).
         let mut actions: Vec<Action> =
             self.searches.drain().map(|(id, _)| Action::Stop(id)).collect();
         self.bound = None;
@@ -243,7 +245,8 @@ impl Session {
                     );
                 }
                 match empty {
-                    // anonymous, and a name without a password that would prove nothing (RFC 4513 §5.1.1, §5.1.2)
+                    // Reject anonymous binds and unauthenticated binds, which have a name but no
+                    // password (RFC 4513 §5.1.1, §5.1.2).
                     (true, _) => refuse(
                         actions,
                         Code::InappropriateAuthentication,
@@ -280,7 +283,7 @@ impl Session {
         }
     }
 
-    /// A bind has come to an end, or SASL goes on.
+    /// Handles the result of a bind, or the next SASL challenge.
     pub(crate) fn on_bind(&mut self, id: i32, step: BindStep) -> Vec<Action> {
         let answer = Answer::to(id, Operation::Bind);
         match step {
@@ -347,7 +350,8 @@ impl Session {
         vec![Action::Search(Box::new(Job { id, account, request, controls, resume }))]
     }
 
-    /// The rest of a paged search of this connection, if the request is the same but for its page.
+    /// Takes the remaining results for a cookie of this connection, provided that the request
+    /// matches the original search.
     fn take_page(&mut self, cookie: &[u8], request: &LdapSearchRequest) -> Option<Rest> {
         let at = self.pages.iter().position(|page| page.cookie == cookie)?;
         let page = self.pages.remove(at)?;
@@ -358,7 +362,7 @@ impl Session {
         same(&page.request, request).then_some(page.rest)
     }
 
-    /// A search has ended. `nonce` becomes the cookie, if there is more.
+    /// Handles the end of a search. `nonce` becomes the cookie if more pages remain.
     pub(crate) fn on_search(&mut self, ended: Ended, nonce: u128) -> Vec<Action> {
         let Some(request) = self.searches.remove(&ended.id) else { return Vec::new() };
         let mut controls = Vec::new();
@@ -409,7 +413,7 @@ impl Session {
         }
     }
 
-    /// As abandon, but both operations are answered (RFC 3909 §2).
+    /// Cancels a search. Unlike Abandon, both operations receive a response (RFC 3909 §2).
     fn cancel(&mut self, answer: Answer, value: &[u8]) -> Vec<Action> {
         let id = Elements::within(value, 0x30).and_then(|mut inside| inside.integer(0x02));
         let Some(id) = id.and_then(|id| i32::try_from(id).ok()) else {
@@ -424,7 +428,8 @@ impl Session {
         actions
     }
 
-    /// TLS is on. Nothing that was said before counts (RFC 4513 §3.1.3).
+    /// Resets the session after the TLS handshake, discarding all earlier state except the failure
+    /// count (RFC 4513 §3.1.3).
     pub(crate) fn on_tls(&mut self) {
         *self = Self { failures: self.failures, ..Self::new(true) };
     }

@@ -1,18 +1,20 @@
-//! How much one search may cost. Steps are counted, not time: a search ends at the same place on every machine.
+//! Limits the cost of a search. Cost is counted in units of work rather than time, so a search
+//! stops at the same point on every machine.
 
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
 
-/// Values that one search may read, make or compare, in whatever it asks for: filter, order, attributes, values of them.
+/// The number of values that one search may read, build or compare for filtering, sorting and
+/// selecting attributes and values.
 pub(crate) const MAX_STEPS: u64 = 20_000_000;
-/// Steps for each entry that is looked up because another one names it, such as a group its members.
+/// The cost of looking up an entry that another entry refers to, such as a group member.
 const LOOK_UP: usize = 4;
-/// Ids of members that are compared in the time of one step.
+/// The number of member ids that can be compared for one unit of cost.
 const IDS: usize = 64;
 
-/// The steps of one search. Clones count together.
+/// The accumulated cost of one search. Clones share the counter.
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
     limit: u64,
@@ -20,7 +22,6 @@ pub(crate) struct Steps {
 }
 
 impl Steps {
-    /// None taken yet.
     pub(crate) fn new(limit: u64) -> Self {
         Self { limit, taken: Arc::default() }
     }
@@ -29,12 +30,12 @@ impl Steps {
         self.taken.fetch_add(steps as u64, Ordering::Relaxed);
     }
 
-    /// Counts entries that are looked up by their ids.
+    /// Charges for looking up entries by id.
     pub(crate) fn count_entries(&self, entries: usize) {
         self.count(entries * LOOK_UP);
     }
 
-    /// Counts ids that are only compared.
+    /// Charges for comparing ids without looking them up.
     pub(crate) fn count_ids(&self, ids: usize) {
         self.count(1 + ids / IDS);
     }
@@ -43,7 +44,7 @@ impl Steps {
         self.taken.load(Ordering::Relaxed)
     }
 
-    /// Whether the search has to end.
+    /// Returns whether the search has reached its limit and must stop.
     pub(crate) fn is_spent(&self) -> bool {
         self.taken() >= self.limit
     }

@@ -1,4 +1,5 @@
-//! The tree that people are shown in: `ou=people`, `ou=groups` and `ou=resources` below the primary domain's name.
+//! The directory information tree: `ou=people`, `ou=groups` and `ou=resources` below the DN of the
+//! primary domain.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -15,27 +16,26 @@ use crate::{
     steps::{MAX_STEPS, Steps},
 };
 
-/// Where the schema is.
+/// The DN of the subschema subentry.
 pub(crate) const SCHEMA_DN: &str = "cn=schema";
 
-/// Members that a group has before it is large.
+/// A group with more members than this counts as large.
 const LARGE: usize = 1_000;
 
-/// An entry that is not a person: its attributes are spelled out.
+/// An entry that is not an account. Its attributes are stored explicitly.
 #[derive(Clone, Debug)]
 pub(crate) struct Fixed {
     pub(crate) dn: String,
     pub(crate) attributes: Vec<(&'static str, Vec<String>)>,
 }
 
-/// An entry of the tree.
 #[derive(Clone, Debug)]
 pub(crate) enum Entry {
     Fixed(Arc<Fixed>),
     Person(PersonEntry),
 }
 
-/// An [`Entry`] as it is read: found out once for all that a search asks of it.
+/// A decoded view of a [`TreeEntry`], built once for all the attributes that a search reads.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "there is one at a time, on the stack")]
 pub(crate) enum Shown<'a> {
@@ -43,40 +43,38 @@ pub(crate) enum Shown<'a> {
     Person(AccountView<'a>),
 }
 
-/// One state of the tree's upper part, and the directory for the rest.
+/// A snapshot of the tree's upper levels, with a handle to the directory for the accounts.
 #[derive(Clone)]
 pub(crate) struct Tree {
     pub(crate) directory: Directory,
-    /// Who looks.
+    /// The bound user.
     pub(crate) viewer: Option<AccountId>,
-    /// The contacts of who looks, where the search is about them.
+    /// The viewer's personal contacts, if the search includes them.
     pub(crate) contacts: Option<Arc<Contacts>>,
-    /// The only domain that is shown, if it is one.
+    /// The domain to which the tree is restricted, if any.
     pub(crate) domain: Option<DomainId>,
     primary: Option<Arc<Domain>>,
     domains: Arc<HashMap<DomainId, String>>,
-    /// Name of the base, `dc=example,dc=test`.
+    /// The base DN, such as `dc=example,dc=test`.
     pub(crate) base: String,
-    /// What the search has cost that looks at it.
+    /// The cost of the search that uses this tree.
     pub(crate) steps: Steps,
 }
 
-/// A part of the tree.
+/// An organisational unit of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unit {
     /// Users and contacts.
     People,
-    /// Groups.
     Groups,
-    /// Rooms and things.
+    /// Rooms and equipment.
     Resources,
 }
 
 impl Unit {
-    /// All of them.
     pub(crate) const ALL: [Self; 3] = [Self::People, Self::Groups, Self::Resources];
 
-    /// What it is called.
+    /// Returns the value of the `ou` attribute.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::People => "people",
@@ -85,7 +83,7 @@ impl Unit {
         }
     }
 
-    /// Where an entry of this kind is.
+    /// Returns the unit that contains accounts of this kind.
     pub(crate) fn of(kind: &KindView<'_>) -> Self {
         match kind {
             KindView::User(_) | KindView::Contact(_) | KindView::Alias(_) => Self::People,
@@ -95,23 +93,21 @@ impl Unit {
     }
 }
 
-/// What a base names.
+/// The node that a DN resolves to.
 pub(crate) enum Node {
-    /// The empty name.
+    /// The empty DN.
     Root,
-    /// The schema.
     Schema,
-    /// The base of the tree.
+    /// The base DN of the tree.
     Base,
-    /// `ou=people` and the like.
     Unit(Unit),
-    /// A folder by an old name.
+    /// A virtual container, such as a legacy base.
     Folder(Box<Folder>),
-    /// A person, group, contact or resource.
+    /// A user, group, contact or resource.
     Leaf(PersonEntry),
 }
 
-/// A name by which just this user is found when it is verified.
+/// Returns a login name that the authenticator resolves to exactly this user.
 pub(crate) fn signs_on_as(directory: &Directory, user: &Account) -> Option<String> {
     let leads = |name: &String| directory.login(name).is_some_and(|found| found.id == user.id);
     let addresses = directory.address_of(user).into_iter().chain(user.addresses.iter().cloned());
@@ -140,32 +136,31 @@ impl Tree {
         }
     }
 
-    /// The same for a search that may take so many steps.
+    /// Sets the cost limit of the search.
     pub(crate) fn within(self, steps: u64) -> Self {
         Self { steps: Steps::new(steps), ..self }
     }
 
-    /// The same as somebody sees it who is signed on.
+    /// Sets the bound user, whose identity determines what is visible.
     pub(crate) fn seen_by(self, viewer: Option<AccountId>) -> Self {
         let separate = self.directory.setting(key::LDAP_OWN_DOMAIN_ONLY).as_deref() == Some("true");
         let own = || viewer.and_then(|viewer| self.directory.entry(viewer));
-        // of somebody who is gone it is none that there is
+        // If the viewer no longer exists, the default id matches no domain.
         let domain = separate.then(|| own().map(|own| own.view().domain).unwrap_or_default());
         Self { viewer, domain, ..self }
     }
 
-    /// The contacts of who looks.
     pub(crate) fn own(&self) -> &[PersonEntry] {
         self.contacts.as_ref().map_or(&[], |contacts| &contacts.entries)
     }
 
-    /// Whether the address book shows an account to whoever looks.
+    /// Returns whether the address book shows an account to the viewer.
     pub(crate) fn shows(&self, account: &AccountView<'_>) -> bool {
         account.is_shown() && self.domain.is_none_or(|domain| domain == account.domain)
     }
 
-    /// Who looks, if that makes a difference for what a base shows: folders by an old name are somebody's, and the root
-    /// is different on each connection.
+    /// Returns the viewer if the results for this base depend on it. Legacy bases include personal
+    /// contacts, and the root DSE differs per connection.
     pub(crate) fn viewer_of(&self, base: &str, scope: &Scope) -> Option<AccountId> {
         let differs = Dn::parse(base).is_none_or(|name| {
             is_old(&name) || (name.0.is_empty() && matches!(scope, Scope::Base))
@@ -173,7 +168,8 @@ impl Tree {
         self.viewer.filter(|_| differs)
     }
 
-    /// A user's or group's name, which is unique: with the domain if that is not the primary one.
+    /// Returns the unique name of a user or group. It includes the domain unless that is the
+    /// primary domain.
     pub(crate) fn unique_name(&self, account: &AccountView<'_>) -> String {
         if self.primary.as_ref().is_some_and(|primary| primary.id == account.domain) {
             return account.name.to_owned();
@@ -186,7 +182,8 @@ impl Tree {
         format!("{}@{domain}", account.name)
     }
 
-    /// Name that a user signs on with: an address of his own. What is made of his name and the domain may be somebody else's.
+    /// Returns a login name that is one of the user's own addresses. The address formed from the
+    /// account name and the domain may belong to another account.
     pub(crate) fn sign_on_name(&self, account: &AccountView<'_>) -> String {
         let whole = self.whole_name(account);
         match account.mail() {
@@ -195,7 +192,6 @@ impl Tree {
         }
     }
 
-    /// The entry's own name.
     pub(crate) fn dn(&self, account: &AccountView<'_>) -> String {
         if is_personal(account.id) {
             return format!("entryUUID={},{PERSONAL}", account.id.0);
@@ -210,7 +206,7 @@ impl Tree {
         format!("{leaf},ou={},{}", Unit::of(&account.kind).name(), self.base)
     }
 
-    /// What a name names, if the address book shows it.
+    /// Resolves a DN to a visible node.
     pub(crate) fn node(&self, name: &Dn) -> Option<Node> {
         if name.0.is_empty() {
             return Some(Node::Root);
@@ -249,8 +245,9 @@ impl Tree {
         }
     }
 
-    /// The user that a name names for signing on, whether the address book shows it or not: accounts of devices are hidden mostly.
-    /// Devices that are set to Active Directory say `cn=`, and name a folder that need not exist here.
+    /// Returns the login name for a bind DN, even if the account is hidden, as most device accounts
+    /// are. Devices configured for Active Directory use `cn=` and a container that need not exist
+    /// here.
     pub(crate) fn user_at(&self, name: &Dn) -> Option<String> {
         let leaf = name.below(&Dn::parse(&self.base)?)?;
         let (attribute, own) = leaf.first().filter(|_| leaf.len() > 1)?;
@@ -264,7 +261,7 @@ impl Tree {
         signs_on_as(&self.directory, &*called.or_else(|| self.directory.login(own))?)
     }
 
-    /// The user of a login name, if the address book shows it.
+    /// Returns the visible user with this login name.
     pub(crate) fn user_named(&self, name: &str) -> Option<AccountId> {
         let account = self.directory.login(name)?;
         self.shows(&self.directory.entry(account.id)?.view()).then_some(account.id)
@@ -280,7 +277,7 @@ impl Tree {
         found.find(|entry| fits(entry.view())).map(Node::Leaf)
     }
 
-    /// The account that a name names.
+    /// Returns the visible account with this DN.
     pub(crate) fn account_at(&self, name: &str) -> Option<AccountId> {
         match self.node(&Dn::parse(name)?)? {
             Node::Leaf(entry) => Some(entry.id()),
@@ -294,30 +291,28 @@ impl Tree {
         entries.filter(|entry| self.shows(&entry.view())).collect()
     }
 
-    /// A group's members that the address book shows.
+    /// Returns the visible members of a group.
     pub(crate) fn member_entries(&self, group: &AccountView<'_>) -> Vec<PersonEntry> {
         self.shown(group.members())
     }
 
-    /// Names of a group's members in the tree.
     pub(crate) fn members(&self, group: &AccountView<'_>) -> Vec<String> {
         self.member_entries(group).iter().map(|member| self.dn(&member.view())).collect()
     }
 
-    /// Login names of a group's members who are users.
+    /// Returns the login names of the group members that are users.
     pub(crate) fn member_names(&self, group: &AccountView<'_>) -> Vec<String> {
         let members = self.member_entries(group);
         let users = members.iter().map(PersonEntry::view).filter(|member| member.user().is_some());
         users.map(|member| self.unique_name(&member)).collect()
     }
 
-    /// Names of the groups that an entry is in.
+    /// Returns the DNs of the groups that contain an account.
     pub(crate) fn groups_of(&self, account: &AccountView<'_>) -> Vec<String> {
         let groups = self.shown(self.directory.groups(account.id).into_iter());
         groups.iter().map(|group| self.dn(&group.view())).collect()
     }
 
-    /// The base of the tree.
     pub(crate) fn base_entry(&self) -> Fixed {
         let primary = self.primary.as_ref().map_or("", |domain| domain.name.as_str());
         let first = primary.split('.').next().unwrap_or_default().to_owned();
@@ -328,7 +323,6 @@ impl Tree {
         Fixed { dn: self.base.clone(), attributes }
     }
 
-    /// `ou=people` and the like.
     pub(crate) fn unit(&self, unit: Unit) -> Fixed {
         let name = unit.name();
         let classes = vec!["top".to_owned(), "organizationalUnit".to_owned()];
@@ -339,13 +333,13 @@ impl Tree {
     }
 }
 
-/// The schema (RFC 4512 §4.2).
+/// Returns the subschema subentry (RFC 4512 §4.2).
 pub(crate) fn schema_entry() -> Fixed {
     Fixed { dn: SCHEMA_DN.to_owned(), attributes: subschema() }
 }
 
 impl Entry {
-    /// What those that are alike otherwise are sorted by.
+    /// Returns the account id, which breaks ties when sorting.
     pub(crate) fn id(&self) -> Option<AccountId> {
         match self {
             Self::Fixed(_) => None,
@@ -353,7 +347,6 @@ impl Entry {
         }
     }
 
-    /// What it shows.
     pub(crate) fn shown(&self) -> Shown<'_> {
         match self {
             Self::Fixed(fixed) => Shown::Fixed(fixed),
@@ -363,7 +356,6 @@ impl Entry {
 }
 
 impl Shown<'_> {
-    /// Its name.
     pub(crate) fn dn(&self, tree: &Tree) -> String {
         match self {
             Self::Fixed(fixed) => fixed.dn.clone(),
@@ -371,7 +363,7 @@ impl Shown<'_> {
         }
     }
 
-    /// Whether it takes long to show: a group of many.
+    /// Returns whether the entry is a large group, which is slow to render.
     pub(crate) fn is_large(&self) -> bool {
         match self {
             Self::Fixed(_) => false,
@@ -379,7 +371,6 @@ impl Shown<'_> {
         }
     }
 
-    /// What it is.
     pub(crate) fn kind(&self) -> Kind {
         match self {
             Self::Fixed(fixed) => {
@@ -390,7 +381,7 @@ impl Shown<'_> {
         }
     }
 
-    /// Values of an attribute.
+    /// Returns the values of an attribute and charges their cost.
     pub(crate) fn values(&self, attribute: &AttributeSpec, tree: &Tree) -> Vec<String> {
         let values = match self {
             Self::Fixed(fixed) => {

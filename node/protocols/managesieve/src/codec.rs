@@ -1,28 +1,28 @@
-//! Commands as they come: words, quoted texts, literals and numbers (RFC 5804 §4).
+//! Splits commands into atoms, quoted strings, literals and numbers (RFC 5804 §4).
 
-/// Longest command before anybody has signed on: a ticket fits in.
+/// The maximum length of a command before login, in bytes. It leaves room for a Kerberos ticket.
 pub const MAX_BEFORE: usize = 96 << 10;
-/// Longest command.
+/// The maximum length of a command after login, in bytes.
 pub const MAX_COMMAND: usize = 256 << 10;
-/// Most parts of a command.
+/// The maximum number of tokens in a command.
 const MAX_PARTS: usize = 8;
 
-/// A part of a command.
+/// A token of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// A name, in capitals.
+    /// An atom, in upper case.
     Word(String),
-    /// A text.
+    /// A quoted string or a literal.
     Text(Vec<u8>),
-    /// A number.
     Number(u64),
 }
 
-/// A command is longer than commands are, or nobody can tell where it ends.
+/// A command exceeds the limits, or its end cannot be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooLong;
 
-/// The first whole command in a buffer, and how many bytes it takes. `None`: there is more to come.
+/// Parses the first complete command in the buffer and returns its tokens and its length in bytes.
+/// Returns `None` if more input is needed.
 pub fn parse(buffer: &[u8], most: usize) -> Result<Option<(Vec<Part>, usize)>, TooLong> {
     let (mut parts, mut at) = (Vec::new(), 0);
     let incomplete = || if buffer.len() >= most { Err(TooLong) } else { Ok(None) };
@@ -74,7 +74,8 @@ pub fn parse(buffer: &[u8], most: usize) -> Result<Option<(Vec<Part>, usize)>, T
     }
 }
 
-/// A text up to its closing quote, and where that ends.
+/// Parses a quoted string from just after its opening quote. Returns its value and the position
+/// after the closing quote.
 fn quoted(buffer: &[u8], mut at: usize) -> Option<(Vec<u8>, usize)> {
     let mut text = Vec::new();
     loop {
@@ -92,7 +93,7 @@ fn quoted(buffer: &[u8], mut at: usize) -> Option<(Vec<u8>, usize)> {
     }
 }
 
-/// A text as answers have it.
+/// Encodes a string for a response, quoted if possible and otherwise as a literal.
 pub fn written(text: &str) -> String {
     let plain = text.len() <= 1024 && !text.contains(['\r', '\n', '\0']);
     match plain {

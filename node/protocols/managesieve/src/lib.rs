@@ -1,6 +1,8 @@
-//! ManageSieve (RFC 5804): mail programs list, check, store and choose the scripts that sort a user's mail.
+//! The ManageSieve server (RFC 5804), with which clients list, check, store and activate a user's
+//! Sieve scripts.
 //!
-//! [`codec`] turns bytes into commands, [`session`] decides without IO, [`serve()`] has the sockets.
+//! [`codec`] parses commands, [`session`] executes them without I/O, and [`serve()`] handles
+//! network I/O.
 #![forbid(unsafe_code)]
 
 pub mod codec;

@@ -1,4 +1,4 @@
-//! The IO shell: sockets, TLS, sign-on, and writing what the session decides.
+//! The I/O layer: sockets, TLS and login. It also applies the changes that the session returns.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -20,33 +20,31 @@ use crate::{
     session::{Command, run},
 };
 
-/// How long a client may be silent.
+/// The inactivity timeout after login.
 const IDLE: Duration = Duration::from_secs(30 * 60);
-/// The same before it has signed on.
+/// The inactivity timeout before login.
 const IDLE_BEFORE: Duration = Duration::from_secs(60);
 const HANDSHAKE: Duration = Duration::from_secs(30);
 const WRITE: Duration = Duration::from_secs(60);
 const GOOD_BYE: Duration = Duration::from_secs(5);
 const READ: usize = 8 << 10;
-/// Failed sign-ons and senseless commands before the connection ends.
+/// The number of failed logins and invalid commands after which the connection is closed.
 const MAX_FAILURES: u32 = 10;
 
-/// What all connections share.
+/// The state shared by all ManageSieve connections.
 pub struct Context {
-    /// Scripts.
+    /// The directory, which stores the scripts.
     pub directory: Directory,
-    /// Sign-on.
     pub auth: Authenticator,
-    /// Certificate.
+    /// The server certificate.
     pub tls: ServerTls,
-    /// Counts connections.
     pub gate: Gate,
 }
 
 trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
-/// The connection is over.
+/// The connection is closed or must be closed.
 struct Over;
 
 type Res<T> = Result<T, Over>;
@@ -61,7 +59,7 @@ struct Connection {
     pass: Pass,
 }
 
-/// Serves connections until `stop`.
+/// Accepts connections until `stop` is cancelled.
 pub async fn serve(listener: TcpListener, context: Arc<Context>, stop: CancellationToken) {
     let tasks = TaskTracker::new();
     loop {
@@ -170,7 +168,6 @@ impl Connection {
         }
     }
 
-    /// The next command.
     async fn command(&mut self) -> Res<Vec<Part>> {
         let (most, idle) = match self.signed_on {
             Some(_) => (MAX_COMMAND, IDLE),
@@ -220,7 +217,7 @@ impl Connection {
 
     async fn start_tls(&mut self) -> Res<()> {
         if !self.buffer.is_empty() {
-            // somebody in between may have put commands in front of the client's
+            // A man in the middle may have injected plaintext commands ahead of the client's.
             return Err(Over);
         }
         self.say("OK\r\n").await?;

@@ -1,4 +1,4 @@
-//! What commands about scripts do: decided from the scripts that there are, without IO.
+//! Executes the script commands against a user's existing scripts, without I/O.
 
 use posthouse_directory::Change;
 use posthouse_filter::rules::{MAX_SCRIPT, MAX_SCRIPTS, Script, Stored};
@@ -6,29 +6,28 @@ use uuid::Uuid;
 
 use crate::codec::{Part, written};
 
-/// A command about scripts.
+/// A command that operates on scripts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// HAVESPACE
     HaveSpace(String, u64),
-    /// PUTSCRIPT
+    /// PUTSCRIPT with the name and the script.
     Put(String, String),
-    /// LISTSCRIPTS
+    /// LISTSCRIPTS.
     List,
-    /// SETACTIVE
     SetActive(String),
-    /// GETSCRIPT
+    /// GETSCRIPT.
     Get(String),
-    /// DELETESCRIPT
+    /// DELETESCRIPT.
     Delete(String),
-    /// RENAMESCRIPT
+    /// RENAMESCRIPT with the old and the new name.
     Rename(String, String),
-    /// CHECKSCRIPT
+    /// CHECKSCRIPT.
     Check(String),
 }
 
 impl Command {
-    /// The command of a line; `None`: it is another one, or has wrong arguments.
+    /// Builds a command from its tokens. Returns `None` if it is not a script command or its
+    /// arguments are invalid.
     pub fn of(parts: &[Part]) -> Option<Self> {
         let text = |part: &Part| match part {
             Part::Text(text) => String::from_utf8(text.clone()).ok(),
@@ -49,14 +48,14 @@ impl Command {
     }
 }
 
-/// What is done and said.
+/// The directory changes and the response that a command produces.
 #[derive(Clone, Debug, Default)]
 pub struct Done {
-    /// Written first; if that fails, nothing was done.
+    /// The changes to commit before responding. If the commit fails, the command has no effect.
     pub changes: Vec<Change>,
-    /// The whole answer.
+    /// The complete response.
     pub answer: String,
-    /// Said in the log: where a new script passes mail on to.
+    /// Whether the stored script contains the word `redirect`, which is logged as a security event.
     pub passes_on: bool,
 }
 
@@ -69,7 +68,7 @@ fn no(code: &str, text: &str) -> Done {
     said(format!("NO {code}{}\r\n", written(text)))
 }
 
-/// Answers a command of `owner`, who has these scripts.
+/// Executes a command for `owner`, whose current scripts are `scripts`.
 pub fn run(command: Command, owner: Uuid, scripts: &[Stored]) -> Done {
     let find = |name: &str| scripts.iter().find(|script| script.name == name);
     let unknown = || no("NONEXISTENT", "there is no script of this name");
@@ -132,7 +131,7 @@ pub fn run(command: Command, owner: Uuid, scripts: &[Stored]) -> Done {
     }
 }
 
-/// Why a script cannot be stored.
+/// Returns the error response if the name is invalid or the script would exceed a quota.
 fn room(name: &str, size: u64, scripts: &[Stored]) -> Option<Done> {
     if !Stored::is_name(name) {
         return Some(no("", "a script cannot have this name"));

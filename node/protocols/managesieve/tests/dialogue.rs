@@ -1,5 +1,5 @@
-//! A mail program writes rules.
-#![allow(clippy::unwrap_used)] // a test fails by panicking
+//! A complete ManageSieve session in which a client uploads and activates a script.
+#![allow(clippy::unwrap_used)] // A test fails by panicking.
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ async fn fill(directory: &Directory, auth: &Authenticator) {
     directory.change(actor(), Change::PutAccount(Box::new(user))).await.unwrap();
 }
 
-/// Sends lines and reads until an answer is complete.
+/// Sends a command and reads until the response is complete.
 async fn ask(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), line: &str) -> String {
     stream.write_all(line.as_bytes()).await.unwrap();
     stream.flush().await.unwrap();
@@ -104,7 +104,7 @@ async fn a_program_stores_a_script_and_brings_it_into_use() {
     let mut stream = connector.connect(HOST.try_into().unwrap(), stream).await.unwrap();
     assert!(ask(&mut stream, "").await.contains("PLAIN"));
 
-    // anna, correct horse battery
+    // The initial response encodes the user `anna` and the password `correct horse battery`.
     let right = "AUTHENTICATE \"PLAIN\" \"AGFubmEAY29ycmVjdCBob3JzZSBiYXR0ZXJ5\"\r\n";
     assert!(
         ask(&mut stream, "AUTHENTICATE \"PLAIN\" \"AGFubmEAeA==\"\r\n").await.starts_with("NO")

@@ -1,24 +1,20 @@
-//! The one table of capabilities: CAPA and the guide are derived from it.
+//! The capability table. CAPA and the guide are both derived from it.
 
-/// In which state of a connection a capability is told.
+/// The connection states in which a capability is advertised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// Always.
     Always,
-    /// Only without TLS.
     Clear,
-    /// Only under TLS.
     Tls,
 }
 
-/// One capability.
+/// An entry of the capability table.
 #[derive(Clone, Copy, Debug)]
 pub struct CapabilitySpec {
-    /// As it is sent.
+    /// The line as it is sent to the client.
     pub line: &'static str,
-    /// When.
     pub when: When,
-    /// Where it is defined.
+    /// The specification that defines the capability.
     pub rfc: &'static str,
 }
 
@@ -26,7 +22,7 @@ const fn row(line: &'static str, when: When, rfc: &'static str) -> CapabilitySpe
     CapabilitySpec { line, when, rfc }
 }
 
-/// All capabilities, besides SASL, whose mechanisms come from settings.
+/// All capabilities except SASL, whose mechanisms depend on settings.
 pub const CAPABILITIES: &[CapabilitySpec] = &[
     row("TOP", When::Always, "RFC 2449 §6.1"),
     row("UIDL", When::Always, "RFC 2449 §6.8"),
@@ -40,17 +36,18 @@ pub const CAPABILITIES: &[CapabilitySpec] = &[
     row("IMPLEMENTATION Posthouse", When::Always, "RFC 2449 §6.9"),
 ];
 
-/// Capabilities in a state of a connection.
+/// The connection state that determines which capabilities are advertised.
 #[derive(Clone, Debug, Default)]
 pub struct Capabilities {
-    /// Under TLS.
+    /// Whether the connection uses TLS.
     pub tls: bool,
-    /// SASL mechanisms on offer.
+    /// The SASL mechanisms that are currently offered.
     pub mechanisms: Vec<&'static str>,
 }
 
 impl Capabilities {
-    /// Lines of the answer to CAPA. Until sign-on and after it they are the same, but for TLS.
+    /// Returns the lines of the CAPA response. They depend on TLS, but not on whether the client
+    /// has logged in.
     pub fn lines(&self) -> Vec<String> {
         let told = |when| match when {
             When::Always => true,

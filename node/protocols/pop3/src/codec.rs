@@ -1,4 +1,5 @@
-//! Bytes to commands, replies and messages to bytes. Knows no sockets and no state of a session.
+//! Parses commands and encodes responses and messages. The codec performs no I/O and holds no
+//! session state.
 
 mod command;
 mod input;
@@ -13,7 +14,8 @@ pub use input::{Input, TooLong};
 pub use reply::{Code, Writer};
 pub use stuff::{Stuffer, top};
 
-/// Takes bytes of a client apart, as a connection does. Panics if something is wrong.
+/// Fuzzer entry point: parses arbitrary client input as a connection would. Panics if the input
+/// buffer exceeds its limit.
 #[doc(hidden)]
 pub fn fuzz_command(bytes: &[u8]) {
     let mut input = Input::default();
@@ -29,14 +31,16 @@ pub fn fuzz_command(bytes: &[u8]) {
     }
 }
 
-/// Sends bytes as a message, whole and in pieces, and reads them as a client does. Panics if something is wrong.
+/// Fuzzer entry point: encodes arbitrary bytes as a message, whole and in chunks, and decodes the
+/// result as a client would. Panics on any mismatch.
 #[doc(hidden)]
 pub fn fuzz_message(bytes: &[u8]) {
     let whole = stuffed(bytes.chunks(usize::MAX));
     assert_eq!(whole, stuffed(bytes.chunks(3)), "pieces do not matter");
     let (mut got, mut rest) = (Vec::new(), whole.as_slice());
     loop {
-        // every LF has its CR, so that clients of either kind see the same lines
+        // Every LF must follow a CR, so that clients see the same lines whichever line ending they
+        // recognise.
         let end = memchr::memchr(b'\n', rest).expect("the last line has an end");
         let (line, after) = rest.split_at(end + 1);
         assert!(line.ends_with(b"\r\n"));

@@ -1,6 +1,8 @@
-//! POP3 (RFC 1939) with capabilities (RFC 2449), STLS (RFC 2595) and SASL (RFC 5034): a view over the INBOX.
+//! The POP3 server (RFC 1939) with capabilities (RFC 2449), STLS (RFC 2595) and SASL (RFC 5034). It
+//! gives access to the INBOX.
 //!
-//! [`codec`] turns bytes into commands and messages into lines, [`session`] decides, [`serve`] has the sockets.
+//! [`codec`] parses commands and encodes messages, [`session`] executes commands, and [`server`]
+//! handles network I/O.
 #![forbid(unsafe_code)]
 
 pub mod capability;

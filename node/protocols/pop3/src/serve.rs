@@ -1,4 +1,5 @@
-//! The IO shell: sockets, TLS, timeouts, the lock of the mailbox. It does what the session decides.
+//! The I/O layer: sockets, TLS, timeouts and the maildrop lock. The session decides what each
+//! command does.
 
 mod connection;
 mod lock;
@@ -23,34 +24,31 @@ use connection::Connection;
 use lock::Locks;
 pub use lock::Terms;
 
-/// Whether TLS comes first.
+/// How a listener negotiates TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Port 110: in clear until STLS.
+    /// Port 110: plaintext until STLS.
     StartTls,
-    /// Port 995: TLS from the first byte (RFC 8314).
+    /// Port 995: implicit TLS (RFC 8314).
     Tls,
 }
 
-/// What the service stands on.
+/// The dependencies of the POP3 server.
 pub struct Services {
-    /// Accounts, settings, and who has which mailbox.
+    /// Accounts, settings and maildrop locks.
     pub directory: Directory,
-    /// Sign-on.
     pub auth: Authenticator,
-    /// Mailboxes.
     pub stores: Stores,
-    /// Certificate.
+    /// The server certificate.
     pub tls: ServerTls,
-    /// Counts connections.
     pub gate: Gate,
-    /// Clock and randomness.
+    /// The clock and the source of randomness.
     pub env: Environment,
     /// This node's host name, for the greeting.
     pub host: String,
 }
 
-/// What all connections share.
+/// The state shared by all POP3 connections.
 pub struct Context {
     pub(crate) services: Services,
     pub(crate) locks: Arc<Locks>,
@@ -58,19 +56,18 @@ pub struct Context {
     pub(crate) waits: limits::Waits,
 }
 
-/// Memory for messages is counted in units of so many bytes.
+/// The number of bytes that one permit of the message memory semaphore represents.
 pub(crate) const MEMORY_UNIT: usize = 1024;
 
-/// How long connections may take to end when the node stops.
+/// The time that connections have to close when the node shuts down.
 const GOOD_BYE: Duration = Duration::from_secs(5);
 
 impl Context {
-    /// Without connections.
     pub fn new(services: Services) -> Arc<Self> {
         Self::with(services, limits::Waits::STANDARD, Terms::STANDARD)
     }
 
-    /// [`Context::new`] with other patience, and other terms of the lock.
+    /// Like [`Pop3Context::new`], with custom timeouts and lock durations.
     pub fn with(services: Services, waits: limits::Waits, terms: Terms) -> Arc<Self> {
         let locks = Locks::new(&services, terms);
         let memory = Arc::new(Semaphore::new(limits::MEMORY / MEMORY_UNIT));
@@ -78,7 +75,7 @@ impl Context {
     }
 }
 
-/// Serves connections until `stop`, then waits a little for them to end.
+/// Accepts connections until `stop` is cancelled, then waits briefly for them to close.
 pub async fn serve(
     listener: TcpListener,
     mode: Mode,
@@ -96,7 +93,7 @@ pub async fn serve(
                 tasks.spawn(connection(stream, mode, context.clone(), stop.clone()));
             }
             Err(error) => {
-                // such as no file handles left: some may come back
+                // The error may be transient, for example a shortage of file descriptors.
                 tracing::warn!(target: "warning", %error, "POP3 connection not accepted");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
@@ -122,7 +119,7 @@ async fn connection(stream: TcpStream, mode: Mode, context: Arc<Context>, stop: 
         }
     };
     metrics::counter!("posthouse_pop3_connections_total").increment(1);
-    // answers are small and waited for
+    // Responses are small and the client waits for them, so Nagle's algorithm is disabled.
     let _ = stream.set_nodelay(true);
     let (address, context) = (peer.ip(), context.clone());
     if let Some(mut connection) = Connection::open(stream, address, mode, context, pass).await {

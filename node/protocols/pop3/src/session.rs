@@ -1,6 +1,8 @@
-//! What commands do: decisions over the mailbox API, without sockets, clocks or knowledge of passwords.
+//! Executes commands against the mailbox API. This module has no access to sockets, clocks or
+//! passwords.
 //!
-//! A session asks its [`Port`] and writes to its [`Wire`]; tests hand in a store and a vector.
+//! A session sends requests to its [`SessionBackend`] and writes responses to a [`ResponseStream`].
+//! Tests substitute an in-memory store and a vector.
 
 mod maildrop;
 mod out;
@@ -22,70 +24,64 @@ use crate::{
     codec::{Code, Command, Stuffer, limits::WRITE_CHUNK, top},
 };
 
-/// What a session needs from outside.
+/// The services that a session depends on.
 pub trait Port: Send + Sync {
-    /// Room in memory for a message; given back when dropped.
+    /// A reservation of memory for a message, which is released when dropped.
     type Room: Send;
-    /// Asks the store.
+    /// Sends a request to the store.
     fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
-    /// Waits for room for so many bytes; `None` if there is none for long.
+    /// Waits until `bytes` of memory are available. Returns `None` on timeout.
     fn room(&self, bytes: u32) -> impl Future<Output = Option<Self::Room>> + Send;
-    /// Whether all nodes know [`Request::Remove`].
+    /// Returns whether all nodes support [`Request::Remove`].
     fn can_remove(&self) -> bool;
 }
 
-/// How a client wants to sign on.
+/// The arguments of a login attempt.
 #[derive(PartialEq, Eq)]
 pub enum SignOn {
     /// USER and PASS.
-    Password {
-        /// As sent.
-        user: String,
-        /// As sent.
-        password: String,
-    },
+    Password { user: String, password: String },
     /// AUTH.
     Sasl {
-        /// As sent.
         mechanism: String,
-        /// In base64.
+        /// The initial response, in base64.
         initial: Option<Vec<u8>>,
     },
 }
 
-/// What the shell has to do after a command.
+/// The action that the connection must take after a command.
 pub enum Flow {
     /// Read the next command.
     Next,
-    /// A TLS handshake.
+    /// Perform the TLS handshake.
     StartTls,
-    /// Verify, take the mailbox, call [`Session::open`], and answer.
+    /// Authenticate the client, lock the maildrop, call [`Pop3Session::open`] and respond.
     SignOn(SignOn),
-    /// Give the mailbox back, then send what is composed and close the connection.
+    /// Release the lock, then flush the output and close the connection.
     Close,
 }
 
-/// One client's session.
+/// The protocol state of one POP3 client.
 pub struct Session<P> {
     port: P,
-    /// Kept up to date by the shell.
+    /// The connection keeps the capabilities up to date.
     pub capabilities: Capabilities,
     user: Option<String>,
     maildrop: Option<Maildrop>,
 }
 
 impl<P: Port> Session<P> {
-    /// A session of a connection that is just open.
+    /// Creates a session in the AUTHORIZATION state.
     pub fn new(port: P) -> Self {
         Self { port, capabilities: Capabilities::default(), user: None, maildrop: None }
     }
 
-    /// What the session asks.
     pub fn port(&self) -> &P {
         &self.port
     }
 
-    /// The client has proven who it is and has the mailbox to itself: what is in it now is shown until the end. Answers.
+    /// Loads the maildrop and sends the `+OK` response. The client must be authenticated and hold
+    /// the lock. The list of messages stays fixed for the rest of the session.
     pub async fn open<W: Wire>(
         &mut self,
         mailbox: MailboxId,
@@ -98,7 +94,8 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    /// Does a command and answers it, unless the shell has to.
+    /// Executes a command and writes its response, unless the returned action leaves the response
+    /// to the connection.
     pub async fn run<W: Wire>(
         &mut self,
         command: Command,
@@ -121,7 +118,7 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// The AUTHORIZATION state (RFC 1939 §4).
+    /// Executes a command in the AUTHORIZATION state (RFC 1939 §4).
     fn authorize<W: Wire>(&mut self, command: Command, out: &mut Out<W>) -> Result<Flow, Fail> {
         let tls = self.capabilities.tls;
         match command {
@@ -145,7 +142,8 @@ impl<P: Port> Session<P> {
                 self.user = None;
                 Ok(Flow::SignOn(SignOn::Sasl { mechanism, initial }))
             }
-            // not in RFC 5034, but programs from before it ask so
+            // RFC 5034 does not define AUTH without arguments, but older clients use it to list the
+            // mechanisms.
             Command::Auth { mechanism: None, .. } => {
                 out.writer.ok("mechanisms follow");
                 self.capabilities.mechanisms.iter().for_each(|name| out.writer.line(name));
@@ -160,7 +158,7 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// The TRANSACTION state (RFC 1939 §5).
+    /// Executes a command in the TRANSACTION state (RFC 1939 §5).
     async fn transact<W: Wire>(
         &mut self,
         command: Command,
@@ -201,7 +199,7 @@ impl<P: Port> Session<P> {
         Ok(Flow::Next)
     }
 
-    /// RETR and TOP.
+    /// Executes RETR or TOP.
     async fn send<W: Wire>(
         &mut self,
         number: u32,
@@ -217,7 +215,8 @@ impl<P: Port> Session<P> {
         if let Some(lines) = lines {
             shown.truncate(top(&shown, lines).len());
             if shown.len() <= WRITE_CHUNK {
-                // a header is no reason to hold a whole message until it is taken
+                // A short result is copied, so that the whole message does not stay in memory while
+                // the client reads.
                 shown = Bytes::copy_from_slice(&shown);
                 room.take();
             }
@@ -228,7 +227,8 @@ impl<P: Port> Session<P> {
         Ok(sent?)
     }
 
-    /// The UPDATE state (RFC 1939 §6): the answer says whether everything is gone.
+    /// Enters the UPDATE state (RFC 1939 §6). The response says whether all marked messages were
+    /// removed.
     async fn quit<W: Wire>(&mut self, out: &mut Out<W>) -> Flow {
         let removed = match self.maildrop.take() {
             Some(maildrop) => maildrop.update(&self.port).await,
@@ -245,7 +245,7 @@ impl<P: Port> Session<P> {
     }
 }
 
-/// Sends a message.
+/// Sends a message as a multi-line response.
 async fn transmit<W: Wire>(message: &[u8], out: &mut Out<W>) -> Result<(), Closed> {
     out.writer.ok(format_args!("{} octets", message.len()));
     let mut stuffer = Stuffer::default();
@@ -257,7 +257,7 @@ async fn transmit<W: Wire>(message: &[u8], out: &mut Out<W>) -> Result<(), Close
     out.flush_full().await
 }
 
-/// One line for each message that is not marked as deleted.
+/// Writes one line for each message that is not marked as deleted.
 async fn list<W: Wire, T: std::fmt::Display>(
     maildrop: &Maildrop,
     out: &mut Out<W>,
@@ -274,7 +274,7 @@ async fn list<W: Wire, T: std::fmt::Display>(
 }
 
 impl Fail {
-    /// It may work later.
+    /// Returns a temporary failure (SYS/TEMP).
     pub(crate) fn later(text: &'static str) -> Self {
         Self::Refused(Some(Code::SysTemp), text.into())
     }

@@ -1,4 +1,5 @@
-//! Bytes ↔ types. No IO, no clock, no decisions.
+//! Parses and encodes the SMTP wire format. This module performs no I/O, reads no clock and applies
+//! no policy.
 
 mod address;
 mod command;
@@ -19,8 +20,8 @@ pub use reply::{Refused, Reply};
 pub use response::{Response, ResponseReader};
 pub use xtext::{decode_xtext, encode_xtext};
 
-/// Feeds a command line of any content to the parser; what it accepts must print without control characters.
-/// For fuzzing.
+/// Fuzz target that parses an arbitrary command line. An accepted address must print without
+/// control characters.
 pub fn fuzz_command(input: &[u8]) {
     let Ok(command) = Command::parse(input) else { return };
     let path = match &command {
@@ -35,8 +36,8 @@ pub fn fuzz_command(input: &[u8]) {
     assert_eq!(again, Some(path.address), "an accepted address reads back as itself");
 }
 
-/// Feeds message data of any content, once whole and once byte by byte. Both must come to the same end, which is the first
-/// CRLF.CRLF, and what is accepted must have no bare CR or LF. For fuzzing.
+/// Fuzz target that reads arbitrary message data, once in one piece and once byte by byte. Both
+/// runs must end at the first CRLF.CRLF, and an accepted message must contain no bare CR or LF.
 pub fn fuzz_data(input: &[u8]) {
     let run = |step: usize| {
         let mut reader = DataReader::new(1 << 20);
@@ -60,7 +61,7 @@ pub fn fuzz_data(input: &[u8]) {
     }
 }
 
-/// Whether there is a CR without LF or an LF without CR.
+/// Returns whether `bytes` contains a CR without LF or an LF without CR.
 pub fn has_bare_line_ending(bytes: &[u8]) -> bool {
     bytes.iter().enumerate().any(|(i, byte)| match byte {
         b'\r' => bytes.get(i + 1) != Some(&b'\n'),

@@ -1,4 +1,5 @@
-//! What the fuzzer and the tests with mutated input both try, and what must hold for any input.
+//! Fuzz targets, shared by the fuzzer and the mutation tests, with the invariants that must hold
+//! for any input.
 
 use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector, TLSA};
 use posthouse_directory::{LocalTime, Times};
@@ -9,7 +10,7 @@ use crate::{
     serve::judge::trace,
 };
 
-/// Texts to begin with.
+/// Seed inputs for the text parsers.
 pub const TEXTS: &[&[u8]] = &[
     b"version: STSv1\r\nmode: enforce\r\nmx: *.x.test\r\nmx: mx.x.test\r\nmax_age: 86400\r\n",
     b"from [192.0.2.9] (helo=[10.0.0.1]) (x [IPv6:2001:db8::1])\r\n\tby relay.test",
@@ -20,7 +21,8 @@ pub const TEXTS: &[&[u8]] = &[
       Content-Transfer-Encoding: quoted-printable\r\n\r\nBEGIN:VCALENDAR=0D=0A=FC\r\n--b--\r\n",
 ];
 
-/// Any text: as a policy (MTA-STS), a Received field, an address (SRS), times, and a message with an invitation.
+/// Parses arbitrary input as an MTA-STS policy, a Received field, an SRS address, a time schedule
+/// and a message with an invitation.
 pub fn text(data: &[u8]) {
     if let Some(calendar) = posthouse_mime::calendar(data) {
         assert!(calendar.chars().count() <= data.len());
@@ -37,7 +39,7 @@ pub fn text(data: &[u8]) {
     }
     let key = [7; 32];
     assert_eq!(srs::unwrap(&key, 0, text), None, "nobody guesses a seal");
-    // a domain has no `=`
+    // A domain cannot contain `=`.
     let is_address = text.rsplit_once('@').is_some_and(|(_, domain)| !domain.contains('='));
     if let Some(wrapped) = srs::wrap(&key, 1_023, text, "us.test").filter(|_| is_address) {
         let local = wrapped.strip_suffix("@us.test").unwrap_or_default();
@@ -52,7 +54,8 @@ pub fn text(data: &[u8]) {
     }
 }
 
-/// Any certificate of a next hop (DANE): only a record about these very bytes vouches for it.
+/// Verifies arbitrary input as a next hop's certificate with DANE. Only a TLSA record for exactly
+/// these bytes may match.
 pub fn certificate(data: &[u8]) {
     let record =
         |usage, selector, data: &[u8]| TLSA::new(usage, selector, Matching::Raw, data.to_vec());
@@ -61,7 +64,8 @@ pub fn certificate(data: &[u8]) {
         .map(|usage| [Selector::Full, Selector::Spki].map(|of| record(usage, of, &other)));
     assert!(!dane::is_believed(others.concat(), data, data));
     assert!(dane::is_believed(vec![record(CertUsage::DaneEe, Selector::Full, data)], data, b""));
-    // as an authority it is read whole, and has signed no such thing
+    // As a trust anchor the input is parsed in full, and it cannot have signed this end-entity
+    // certificate.
     assert!(!dane::is_believed(vec![record(CertUsage::DaneTa, Selector::Full, data)], b"0", data));
 }
 

@@ -1,7 +1,9 @@
-//! What became of each message, for whoever asks where it is: from the connection to the last recipient, refused ones too.
+//! Message tracking: records the events of each message, from the connection to the last recipient,
+//! including rejections.
 //!
-//! Each node keeps its own, beside the replicated data: the last 30 days, a million entries at most. Writing never waits and never fails a
-//! message; what was not written yet is lost when the machine dies.
+//! Each node keeps its own log outside the replicated data, for 30 days and up to a million
+//! entries. Recording never blocks and never fails a message. Events that have not been written yet
+//! are lost if the machine crashes.
 
 mod correct;
 mod table;
@@ -32,51 +34,51 @@ use table::Table;
 
 use crate::{message::log_id, serve::Placing};
 
-/// Events that wait to be written, at most.
+/// Maximum number of records waiting to be written.
 const QUEUE: usize = 10_000;
-/// Events that are written at once.
+/// Maximum number of records written in one batch.
 const BATCH: usize = 1_000;
-/// How long they are gathered.
+/// How long records are collected before a batch is written.
 const GATHERED: Duration = Duration::from_millis(500);
-/// Recipients that one event names.
+/// Maximum number of recipients stored in one event.
 const MAX_NAMED: usize = 100;
-/// Longest text of an event, in characters.
+/// Maximum length of a text field of an event, in characters.
 const MAX_TEXT: usize = 300;
 
-/// What happened to a message.
+/// The type of a tracking event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum What {
-    /// It was taken.
+    /// The message was accepted.
     #[default]
     Accepted,
-    /// It was not taken, or one recipient was not.
+    /// The message, or one of its recipients, was rejected permanently.
     Refused,
-    /// It was not taken now: its sender tries again.
+    /// The message was rejected temporarily, and the sending server will retry.
     Postponed,
-    /// The list of senders or the rules of a mailbox have decided where it goes.
+    /// A mailbox's allow or block list or its Sieve script chose the folder.
     Sorted,
-    /// The rules of a mailbox keep no copy, or it was held and is called back.
+    /// A Sieve script discarded the message, or a held message was cancelled.
     Discarded,
-    /// An administrator has said that it was judged wrongly.
+    /// An administrator corrected the spam classification.
     Corrected,
-    /// It is in a mailbox.
+    /// The message was delivered to a mailbox.
     Delivered,
-    /// Another server has it.
+    /// A next hop accepted the message.
     Sent,
-    /// It is tried again later.
+    /// Delivery failed temporarily and will be retried.
     Deferred,
-    /// It was given up.
+    /// Delivery failed permanently.
     Failed,
 }
 
 impl What {
-    /// Whether it happens only to what was taken.
+    /// Returns whether this event can occur only after the message was accepted.
     const fn is_later(self) -> bool {
         !matches!(self, Self::Accepted | Self::Refused | Self::Postponed)
     }
 
-    /// As it is written.
+    /// Returns the serialised name.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Accepted => "accepted",
@@ -93,61 +95,59 @@ impl What {
     }
 }
 
-/// A rule that held.
+/// A filter rule that matched the message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Because {
-    /// Its name.
     pub name: String,
-    /// What it adds, in tenths of a point.
+    /// The rule's contribution to the spam score, in tenths of a point.
     pub points: i32,
-    /// For people.
+    /// A human-readable description.
     pub text: String,
 }
 
-/// Something that happened to a message.
+/// An entry in the message tracking log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Event {
-    /// The message's id in the logs, the same from acceptance to sending.
+    /// The message's log id, which stays the same from acceptance to delivery.
     pub id: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the event, in milliseconds since the Unix epoch.
     pub at: u64,
-    /// What.
     pub what: What,
-    /// Envelope sender; empty: nobody.
+    /// The envelope sender, or empty for the null sender.
     pub from: String,
-    /// Recipients that it is about.
+    /// The recipients that the event applies to.
     pub to: Vec<String>,
-    /// Where it came from, or the host that it went to.
+    /// The client that sent the message, or the host that received it.
     pub host: String,
-    /// Who had signed on.
+    /// The authenticated user, if any.
     pub user: String,
-    /// Subject.
     pub subject: String,
-    /// Bytes.
+    /// The message size in bytes.
     pub size: u64,
-    /// The answer, or why not.
+    /// The SMTP reply or the reason for the failure.
     pub text: String,
-    /// It went into the folder for spam.
+    /// The message was filed into the Junk folder.
     pub junk: bool,
-    /// Sum of the rules, in tenths of a point.
+    /// The spam score, in tenths of a point.
     pub points: i32,
-    /// Who or what has decided, as one sentence; empty: nobody had to.
+    /// A sentence that names the source of the verdict, or empty if there was no verdict.
     pub by: String,
-    /// Why it was refused, put off or set aside, as one word that figures count.
+    /// A one-word category for statistics that gives the reason for a rejection, a deferral or
+    /// filing as junk.
     pub cause: String,
-    /// The address in `From`, if it is proven.
+    /// The `From` address, if it is authenticated.
     pub author: String,
-    /// Rules that held.
+    /// The filter rules that matched.
     pub because: Vec<Because>,
 }
 
-/// A delivery, and when something happens to it.
+/// The id and envelope of a delivery, and the time of an event.
 type Of<'a> = (DeliveryId, &'a Envelope, Timestamp);
 
 impl Event {
-    /// One at the door of a mailbox.
+    /// Creates an event for a delivery to `mailbox`.
     pub(crate) fn at_mailbox(directory: &Directory, mailbox: MailboxId, of: Of<'_>) -> Self {
         let (delivery, envelope, at) = of;
         let owner = directory.account(AccountId(mailbox.0));
@@ -156,14 +156,14 @@ impl Event {
         Self { id, at: at.0, from, to, ..Self::default() }
     }
 
-    /// A message that was held goes to nobody.
+    /// Logs the cancellation of a held message and returns the event for it.
     pub(crate) fn cancelled(held: &Submission, at: Timestamp, why: &str) -> Self {
         let (id, from, text) = (log_id(held.id), held.sender.clone(), why.to_owned());
         tracing::info!(target: "mail", id, ?from, text, "cancelled");
         Self { id, at: at.0, what: What::Discarded, from, text, ..Self::default() }
     }
 
-    /// With what was decided about it.
+    /// Adds the filter's verdict to the event.
     pub(crate) fn judged(self, verdict: Option<&Verdict>) -> Self {
         let Some(verdict) = verdict else { return self };
         let because = |reason: &posthouse_filter::rating::Reason| Because {
@@ -184,7 +184,7 @@ impl Event {
         }
     }
 
-    /// Within its bounds.
+    /// Applies the size limits and removes control characters.
     fn tidy(mut self) -> Self {
         self.to.truncate(MAX_NAMED);
         for text in
@@ -196,52 +196,54 @@ impl Event {
     }
 }
 
-/// Which messages are looked for.
+/// The criteria of a message tracking search.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Search {
-    /// An address, a part of a domain behind `@`, or the id of a message; empty: all.
+    /// An address, a domain with a leading `@`, or a message's log id. An empty string matches all
+    /// messages.
     pub text: String,
-    /// Only those to which this happened.
+    /// Restricts the search to messages with an event of this type.
     pub what: Option<What>,
-    /// Only those that went into the folder for spam.
+    /// Restricts the search to messages that were filed into the Junk folder.
     pub junk: bool,
-    /// Not before, in milliseconds since the Unix epoch.
+    /// The inclusive start time, in milliseconds since the Unix epoch.
     pub since: u64,
-    /// Before; 0: now.
+    /// The exclusive end time. The value 0 means now.
     pub before: u64,
-    /// At most so many messages.
+    /// Maximum number of messages to return.
     pub limit: usize,
 }
 
 impl Search {
-    /// Most messages of one answer.
+    /// Maximum number of messages in one result.
     pub const MAX: usize = 500;
 }
 
-/// How much there was of something on a day.
+/// The daily total for one type of event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Count {
     /// Days since the Unix epoch.
     pub day: u64,
-    /// What happened, or `junk`; and again with the cause behind a colon, such as `refused:virus`.
+    /// The event type or `junk`. Events with a cause are also counted with the cause after a colon,
+    /// such as `refused:virus`.
     pub what: String,
-    /// Messages.
+    /// The number of messages.
     pub messages: u64,
-    /// Their bytes.
+    /// The total size of the messages in bytes.
     pub bytes: u64,
 }
 
-/// Something to note.
+/// A record for the writer thread.
 enum Note {
     Event(Box<Event>),
     Report(Received),
-    /// Of a refused message, by its id.
+    /// The Bayes tokens of a rejected message, with its log id.
     Words(String, Vec<Lesson>),
 }
 
-/// Takes events, and finds them again. Cheap to clone.
+/// Records and searches tracking events. Cloning is cheap.
 #[derive(Clone)]
 pub struct History {
     sender: SyncSender<Note>,
@@ -249,7 +251,8 @@ pub struct History {
 }
 
 impl History {
-    /// Opens or makes it in a folder. A file that cannot be read is begun anew.
+    /// Opens or creates the database in `folder`. An unreadable database is replaced with an empty
+    /// one.
     pub fn open(folder: &Path) -> Result<Self, String> {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
         let path = folder.join("history.sqlite");
@@ -270,12 +273,13 @@ impl History {
         Ok(Self { sender, reader: Arc::new(Mutex::new(reader)) })
     }
 
-    /// Notes an event. When too much happens it is left out.
+    /// Records an event. The event is dropped if the writer's channel is full.
     pub fn note(&self, event: Event) {
         self.send(Note::Event(Box::new(event)));
     }
 
-    /// Notes where lists of senders of these mailboxes put a message elsewhere than it would have gone.
+    /// Records an event for each mailbox whose allow or block list changes the folder of the
+    /// message.
     pub(crate) fn note_lists<'a>(
         &self,
         directory: &Directory,
@@ -293,12 +297,13 @@ impl History {
         }
     }
 
-    /// Keeps what could be learnt from a message that nobody has.
+    /// Stores the Bayes tokens of a rejected message, so that it can be used for training although
+    /// no mailbox has it.
     pub(crate) fn keep(&self, id: &str, lessons: Vec<Lesson>) {
         self.send(Note::Words(id.to_owned(), lessons));
     }
 
-    /// Notes a report of another server.
+    /// Records a DMARC or TLS report from another server.
     pub fn note_report(&self, report: Received) {
         self.send(Note::Report(report));
     }
@@ -309,7 +314,8 @@ impl History {
         }
     }
 
-    /// Events of the newest messages that match, those of a message together, newest message first. Blocks.
+    /// Returns the events of the newest matching messages, grouped by message, newest message
+    /// first. This call blocks.
     pub fn find(&self, search: &Search) -> Vec<Event> {
         self.reader.lock().find(search).unwrap_or_else(|error| {
             tracing::warn!(target: "warning", %error, "the history of messages cannot be read");
@@ -317,12 +323,13 @@ impl History {
         })
     }
 
-    /// What other servers have reported since then, in seconds since the Unix epoch, added up. Blocks.
+    /// Returns the aggregated rows of the DMARC and TLS reports since `since`, in seconds since the
+    /// Unix epoch. This call blocks.
     pub fn reports(&self, since: u64) -> Vec<Row> {
         self.reader.lock().reports(since).unwrap_or_default()
     }
 
-    /// What there was since that day. Blocks.
+    /// Returns the daily totals from day `since` onwards. This call blocks.
     pub fn counts(&self, since: u64) -> Vec<Count> {
         self.reader.lock().counts(since).unwrap_or_default()
     }
@@ -340,7 +347,7 @@ fn write(mut table: Table, receiver: &Receiver<Note>) {
                 Note::Words(id, lessons) => words.push((id, lessons)),
             }
         }
-        // who sees an event can ask for its words
+        // The tokens are written first, so that they are available as soon as the event is visible.
         let written = table.write_words(&words).and_then(|()| table.write(&events));
         if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
             tracing::warn!(target: "warning", %error, "the history of messages cannot be written");

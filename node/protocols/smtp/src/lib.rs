@@ -1,7 +1,9 @@
-//! SMTP: receiving from strangers, submission by users, and sending from the spool.
+//! The SMTP server and MTA: inbound mail, message submission and delivery from the spool.
 //!
-//! [`codec`] turns bytes into types, [`session`] decides without IO, [`serve()`] moves the bytes; [`run_sender`] empties
-//! the spool. Acceptance is one [`posthouse_store::Request::Deliver`]: the 250 leaves when a majority has the message on disk.
+//! [`codec`] parses bytes into types, [`session`] is the protocol state machine without I/O,
+//! [`serve()`] performs the network I/O, and [`run_queue`] delivers spooled messages. A message is
+//! accepted with a single [`posthouse_store::Request::DeliverTo`], and the 250 reply is sent once a
+//! quorum has the message on disk.
 #![forbid(unsafe_code)]
 
 pub mod codec;

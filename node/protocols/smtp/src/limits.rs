@@ -1,15 +1,14 @@
-//! The one table of limits that a peer can run into, beside those that are settings. The guide shows it; a test compares.
+//! The table of fixed limits that a peer can reach. Configurable limits are not included. The guide
+//! lists the same limits, and a test checks that they agree.
 
 use crate::{codec, message, sender, serve, session};
 
-/// A limit.
+/// A fixed protocol limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
-    /// What is limited.
+    /// The quantity that is limited.
     pub what: &'static str,
-    /// How much of it.
     pub value: u64,
-    /// Unit of the value.
     pub unit: &'static str,
 }
 
@@ -17,7 +16,7 @@ const fn limit(what: &'static str, value: u64, unit: &'static str) -> Limit {
     Limit { what, value, unit }
 }
 
-/// All of them.
+/// All fixed limits.
 pub const LIMITS: &[Limit] = &[
     limit("command line", codec::MAX_MAIL_LINE as u64, "bytes"),
     limit("line of a sign-on", session::MAX_SASL_LINE as u64, "bytes"),

@@ -1,4 +1,5 @@
-//! Messages on their way: header fields, trace fields, what submission checks and adds, reports.
+//! Message processing in transit: header fields, trace fields, submission checks and fix-ups, and
+//! DSNs.
 
 mod claims;
 mod identity;
@@ -16,7 +17,7 @@ pub use report::{Action as ReportAction, ReportSpec, Reported, build_report};
 pub use submission::{Completed, complete};
 pub use trace::{Trace, date_time, strip_last_hop, with_delivered_to, with_trace};
 
-/// Largest header in bytes.
+/// Maximum size of a header in bytes.
 pub const MAX_HEADER: usize = 512 * 1024;
 
 #[cfg(test)]

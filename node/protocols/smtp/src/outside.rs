@@ -1,6 +1,8 @@
-//! How many recipients outside a user may write to: a stolen account sends no more than that.
+//! The outbound rate limit: caps the number of external recipients per user, which bounds the mail
+//! that a compromised account can send.
 //!
-//! The cluster counts together: a node takes the right to write to some of them, and asks for more when it has used it up.
+//! The limit is cluster-wide. A node claims a slice of the allowance and claims another when that
+//! slice is used up.
 
 use std::collections::HashMap;
 
@@ -15,21 +17,21 @@ use crate::{
     message::notice,
 };
 
-/// Parts that a limit is given out in.
+/// The number of slices into which a limit is divided.
 const PARTS: u64 = 20;
-/// Name of the space in which they are taken.
+/// The ephemeral key space in which slices are claimed.
 const SPACE: &str = "recipients outside";
 const HOUR: u64 = 3_600_000;
-/// Windows that are remembered.
+/// Maximum number of windows cached on this node.
 const MAX_WINDOWS: usize = 50_000;
-/// An account is locked when it has tried so many times its limit.
+/// An account is locked when its attempts reach this multiple of its limit.
 const LOCKED_AT: u64 = 3;
-/// Names the windows of what rules pass on.
+/// The counter name for messages forwarded by Sieve scripts.
 const PASSED_ON: &str = "passed on";
-/// How long it is remembered that something passed on was counted: the spool may try for days.
+/// How long a counted forward is remembered, because the queue may retry it for days.
 const REMEMBERED: u64 = 5 * 24 * HOUR;
 
-/// What a message is known by when it is tried again.
+/// Returns a hash that identifies a message when the client retries it.
 pub(crate) fn mark(recipients: &[String], message: &[u8]) -> u64 {
     let mut hasher = blake3::Hasher::new();
     hasher.update(recipients.join("\n").as_bytes()).update(&[0]).update(message);
@@ -38,7 +40,7 @@ pub(crate) fn mark(recipients: &[String], message: &[u8]) -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-/// What is counted or noted in an hour or a day of a user.
+/// One of a user's counters for one hour or one day.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Window {
     account: AccountId,
@@ -53,13 +55,13 @@ impl Window {
     }
 }
 
-/// Counts them.
+/// Enforces the hourly and daily limits on external recipients.
 pub(crate) struct Outside {
     directory: Directory,
     stores: Stores,
     host: String,
     env: Environment,
-    /// What may still be given out here.
+    /// The allowance that this node has claimed and not yet used.
     left: Mutex<HashMap<Window, u64>>,
 }
 
@@ -73,8 +75,8 @@ impl Outside {
         Self { directory, stores, host, env, left: Mutex::default() }
     }
 
-    /// Counts recipients that a user names. Refuses when they are more than the limits allow, and locks who goes on far beyond them.
-    /// `message` is its [`mark`].
+    /// Counts a user's external recipients and rejects them if they exceed a limit. An account that
+    /// continues far beyond the limit is locked. `message` is the message's [`fingerprint`].
     pub(crate) async fn count(
         &self,
         account: AccountId,
@@ -89,7 +91,8 @@ impl Outside {
         }
         let Some((window, limit)) = self.exceeded(account, count, "").await else { return Ok(()) };
         let refused = Window { what: "refused", ..window };
-        // who is told to try again does so: a message counts once, and never for so much that it locks alone
+        // Clients retry after a temporary failure, so each message counts once, and never so much
+        // that it alone locks the account.
         if self.note_once(Window { what: "tried", ..window }, message).await == Ok(true)
             && !self.take(refused, limit * (LOCKED_AT - 1) - 1, count.min(limit)).await
             && self.lock(window, limit).await
@@ -99,8 +102,9 @@ impl Outside {
         Err(Refused::new(Reply::TooManyOutside, format!("{limit} are allowed")))
     }
 
-    /// Counts one that a rule passes mail on to, once for each `delivery`, and says whether it may. Strangers set that off, so it locks
-    /// nobody and takes nothing from what the user may write.
+    /// Counts a forward by a Sieve script, once per `delivery`, and returns whether it is allowed.
+    /// External senders trigger forwards, so forwards never lock the account and do not reduce the
+    /// user's own allowance.
     pub(crate) async fn may_pass_on(&self, account: AccountId, delivery: DeliveryId) -> bool {
         if sending::is_locked(&self.directory, account) {
             return false;
@@ -112,12 +116,13 @@ impl Outside {
         if self.exceeded(account, 1, PASSED_ON).await.is_some() {
             return false;
         }
-        // if that fails, another attempt counts again
+        // If this write fails, a retry counts the forward again.
         let _ = self.put_once(key, Timestamp(self.env.clock.now().0 + REMEMBERED)).await;
         true
     }
 
-    /// Counts; and says which limit is in the way, if one is.
+    /// Charges `count` recipients to the hourly and daily windows. Returns the window and limit
+    /// that were exceeded, if any.
     async fn exceeded(
         &self,
         account: AccountId,
@@ -159,7 +164,8 @@ impl Outside {
                 match self.note_once(window, part).await {
                     Ok(true) => break size.min(limit - (part - 1) * size),
                     Ok(false) => {}
-                    // nobody counts together now: mail is not held up for that
+                    // The cluster-wide counter is unavailable. The limit fails open, so that mail
+                    // is not delayed.
                     Err(()) => return true,
                 }
             };
@@ -167,7 +173,7 @@ impl Outside {
         }
     }
 
-    /// Notes something that can be noted once in a window. Whether it was new.
+    /// Claims a key that can be claimed once per window. Returns whether this call claimed it.
     async fn note_once(&self, window: Window, part: u64) -> Result<bool, ()> {
         let Window { account, length, at, what } = window;
         let numbers = [length, at, part].map(u64::to_be_bytes).concat();
@@ -197,7 +203,8 @@ impl Outside {
         self.directory.change(Actor::System("mail to outside".to_owned()), change).await
     }
 
-    /// Once in a window: who was unlocked is not locked again for what he did before.
+    /// Locks the account for sending, at most once per window, so that an unlocked account is not
+    /// locked again for earlier attempts.
     async fn lock(&self, window: Window, limit: u64) -> bool {
         if self.note_once(Window { what: "locked", ..window }, 0).await != Ok(true) {
             return false;
@@ -221,7 +228,7 @@ impl Outside {
         true
     }
 
-    /// Once in each window.
+    /// Notifies the user and the administrators, once per window, that a limit was reached.
     async fn tell_of_limit(&self, window: Window, limit: u64) {
         let name = self.name(window.account);
         if window.what == PASSED_ON {
@@ -241,7 +248,8 @@ impl Outside {
             .await;
     }
 
-    /// Once in each window.
+    /// Notifies the user and the administrators, once per window, that the forwarding limit was
+    /// reached.
     async fn tell_of_rules(&self, window: Window, limit: u64, name: &str) {
         if self.note_once(Window { what: "told of rules", ..window }, 0).await != Ok(true) {
             return;
@@ -266,7 +274,7 @@ impl Outside {
         self.address(account).or_else(name).unwrap_or_default()
     }
 
-    /// Tells the user and the administrators, by the spool.
+    /// Sends a notification to the user and the postmaster through the spool.
     async fn tell(&self, account: AccountId, subject: &str, text: &str) {
         let postmaster = Address::postmaster(&self.directory.cluster_name()).to_string();
         let (id, own) = (self.env.random.u128(), self.address(account));

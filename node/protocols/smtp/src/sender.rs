@@ -1,7 +1,8 @@
-//! Sending: empties the spool of a store to next hops and reports what became of each recipient.
+//! The queue runner: delivers the spool of each store and reports the result for each recipient.
 //!
-//! Every outcome is recorded in the store by one [`posthouse_store::Request::SpoolUpdate`] together with the report that it causes.
-//! A recipient gets a message twice only if this program dies, or loses all other nodes, between the next hop's 250 and the update.
+//! Each result is recorded by a single [`posthouse_store::Request::SpoolUpdate`], together with the
+//! DSN that it causes. A recipient receives a duplicate only if this process crashes, or loses
+//! contact with all other nodes, between the next hop's 250 reply and that update.
 
 mod asking;
 mod attempt;
@@ -74,18 +75,20 @@ use misdated::Misdated;
 pub(crate) use outcome::SCHEDULE;
 pub(crate) use transaction::MAX_RECIPIENTS;
 
-/// Entries read from the spool at once.
+/// The number of spool entries read per request.
 const PAGE: u32 = 200;
-/// How often the spool is looked at when no event says so: entries become due by time alone.
+/// How often the spool is scanned without an event, because entries also become due as time passes.
 const POLL: Duration = Duration::from_secs(2);
-/// After the spool was read there is a pause of so many times as long as that took: a long one is not read all the time.
+/// After a scan the runner sleeps for this multiple of the scan time, so that a large spool is not
+/// scanned continuously.
 const REST: u32 = 4;
-/// How long running deliveries are waited for at a stop.
+/// How long shutdown waits for deliveries in progress.
 const STOP_GRACE: Duration = Duration::from_secs(10);
-/// KiB of messages that are handed to mailboxes at a time. What goes outside is bounded by its connections.
+/// The memory budget for concurrent local deliveries, in KiB. Remote deliveries are bounded by the
+/// connection limits.
 const HERE: u32 = 256 * 1024;
 
-/// What sending needs.
+/// The shared state of the queue runner.
 pub struct SenderContext {
     stores: Stores,
     directory: Directory,
@@ -96,29 +99,30 @@ pub struct SenderContext {
     destinations: Destinations,
     handshakes: Handshakes,
     here: Semaphore,
-    /// Threads that work on calendars.
+    /// Limits the number of threads that process calendars.
     planners: Arc<Semaphore>,
     in_flight: Mutex<InFlight>,
     misdated: Mutex<Misdated>,
     finished: Notify,
-    /// For passwords of relay hosts, and keys of domains.
+    /// Decrypts relay host passwords and the keys of domains.
     auth: Option<Authenticator>,
     signing: Signing,
     history: Option<History>,
-    /// Counts what rules pass on.
+    /// Counts messages forwarded by Sieve scripts.
     outside: Outside,
     sts: Sts,
     dane: Dane,
-    /// With the one that counts where an event names none.
+    /// The time zones, including the default for events that specify none.
     zones: Zones,
-    /// Nothing new is begun.
+    /// Cancelled when no further deliveries may start.
     stop: CancellationToken,
-    /// Nothing is waited for any longer.
+    /// Cancelled when the shutdown grace period has ended.
     over: CancellationToken,
 }
 
 impl SenderContext {
-    /// `host` is what this node calls itself; mail is never sent to a next hop of that name.
+    /// Creates the context. `host` is the name of this node, and mail is never sent to a next hop
+    /// with that name.
     pub fn new(
         stores: Stores,
         directory: Directory,
@@ -152,53 +156,54 @@ impl SenderContext {
         })
     }
 
-    /// With what unseals passwords and keys.
+    /// Sets the authenticator that decrypts passwords and keys.
     pub fn with_auth(self, auth: Authenticator) -> Self {
         Self { auth: Some(auth), ..self }
     }
 
-    /// Believes these keys of DNS in place of those of the root, for tests.
+    /// Replaces the DNSSEC root trust anchors, for tests.
     pub fn with_anchors(self, anchors: Arc<TrustAnchors>) -> Self {
         Self { dane: Dane::with(anchors), ..self }
     }
 
-    /// With the time zone of this machine.
+    /// Sets the time zones, with this machine's zone as the default.
     pub fn with_zones(self, zones: Zones) -> Self {
         Self { zones, ..self }
     }
 
-    /// Notes what becomes of messages.
+    /// Enables message tracking.
     pub fn with_history(self, history: History) -> Self {
         Self { history: Some(history), ..self }
     }
 
-    /// Whether this node looks after the spool for certain.
+    /// Returns whether this node holds the leader lease for the store and is therefore responsible
+    /// for its spool.
     fn leads(&self, store: GroupId) -> bool {
         self.stores.store(store).is_some_and(|local| local.has_lease())
     }
 
-    /// Whether an entry that the store gave as due has to wait all the same.
+    /// Returns whether an entry that the store listed as due must nevertheless wait.
     fn is_put_off(&self, store: GroupId, entry: &SpoolEntry) -> bool {
         let clock = &self.env.clock;
         !entry.is_due(clock.now())
             && !self.misdated.lock().is_free((store, entry.id), entry.due, clock.monotonic())
     }
 
-    /// Waits until a message of so many bytes can be in memory to be handed to mailboxes.
+    /// Waits until the local delivery memory budget has room for a message of `size` bytes.
     async fn room(&self, size: u32) -> Option<SemaphorePermit<'_>> {
         self.here.acquire_many((size / 1024 + 1).min(HERE)).await.ok()
     }
 }
 
-/// Sends what is due until `stop`. What the next hop is thinking about then is given some seconds; everything else is
-/// left to who leads the spool next, or to the next start.
+/// Delivers due messages until `stop` is cancelled. Deliveries that are waiting for the next hop's
+/// final reply then get a grace period. All others are left to the next leader or the next start.
 pub async fn run_sender(context: Arc<SenderContext>, stop: CancellationToken) {
     let mut events = context.stores.events();
     let tasks = TaskTracker::new();
     let clock = context.env.clock.clone();
     while !stop.is_cancelled() {
         let began = clock.monotonic();
-        // whoever does not lead any more begins nothing
+        // A node that has lost the lease starts no deliveries.
         for store in context.stores.local().iter().filter(|store| store.has_lease()) {
             context.release_due(store).await;
             start_due(&context, store, &tasks).await;
@@ -223,7 +228,7 @@ pub async fn run_sender(context: Arc<SenderContext>, stop: CancellationToken) {
     context.over.cancel();
 }
 
-/// Waits until the spool has something new.
+/// Waits until the spool may have new entries.
 async fn spool_event(events: &mut Receiver<Event>) {
     loop {
         match events.recv().await {
@@ -234,7 +239,7 @@ async fn spool_event(events: &mut Receiver<Event>) {
     }
 }
 
-/// Starts a task for each due entry that may begin.
+/// Spawns a task for each due entry that the concurrency limits allow.
 async fn start_due(context: &Arc<SenderContext>, store: &Store, tasks: &TaskTracker) {
     let domains = context.directory.domains();
     let names = domains.iter().flat_map(|domain| domain.aliases.iter().chain([&domain.name]));
@@ -275,7 +280,8 @@ fn start(context: &Arc<SenderContext>, store: GroupId, tasks: &TaskTracker, entr
     });
 }
 
-/// An entry that is worked on; given back even if the work panics.
+/// Marks an entry as in flight until it is dropped, so that the entry is released even if the task
+/// panics.
 struct Claim<'a> {
     context: &'a SenderContext,
     id: EntryId,
@@ -295,7 +301,7 @@ mod tests {
 
     use super::*;
 
-    /// An entry that has not been tried yet.
+    /// Returns an entry without delivery attempts.
     pub(super) fn entry(id: u64, to: &[&str]) -> SpoolEntry {
         let recipient = |address: &&str| SpoolRecipient {
             recipient: RelayRecipient { address: (*address).into(), original: None, notify: 6 },

@@ -1,4 +1,5 @@
-//! The thin shell: sockets, timers and questions to directory, sign-on and store. Decides nothing about SMTP.
+//! The I/O layer of the SMTP server: sockets, timers, and requests to the directory, the
+//! authenticator and the store. The protocol logic is in the session.
 
 mod accept;
 mod budget;
@@ -45,27 +46,29 @@ pub(crate) use placing::Placing;
 pub use records::{DnsRecord, RecordState, sts_id};
 pub use rehearsal::Rehearsal;
 
-/// How long a client is waited for (RFC 5321 §4.5.3.2).
+/// Timeouts for SMTP clients (RFC 5321 §4.5.3.2).
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
-    /// A whole command line; bytes that trickle in do not extend it.
+    /// The timeout for a complete command line. Partial input does not extend it.
     pub command: Duration,
-    /// Silence within message data.
+    /// The idle timeout within message data.
     pub data_idle: Duration,
-    /// A whole message.
+    /// The timeout for a complete message.
     pub data_total: Duration,
-    /// Silence after a bare CR or LF in message data: the client may take it for the end.
+    /// The idle timeout after a dot line with a bare CR or LF, which the client may regard as the
+    /// end of data.
     pub broken_data: Duration,
-    /// TLS handshake.
+    /// The timeout for the TLS handshake.
     pub handshake: Duration,
-    /// Until the client takes an answer.
+    /// The timeout for writing a reply.
     pub write: Duration,
-    /// All of judging a message: real senders give up long before the RFC lets them.
+    /// The timeout for all filtering of a message. Real senders give up long before the RFC allows
+    /// them to.
     pub judging: Duration,
 }
 
 impl Timeouts {
-    /// What the RFC asks for, or less where that only helps idlers.
+    /// The timeouts of the RFC, shortened where a long timeout would benefit only idle clients.
     pub const DEFAULT: Self = Self {
         command: Duration::from_secs(300),
         data_idle: Duration::from_secs(180),
@@ -83,7 +86,7 @@ impl Default for Timeouts {
     }
 }
 
-/// What the listeners of this node share.
+/// The state shared by the SMTP listeners of this node.
 pub struct Context {
     pub(crate) stores: Stores,
     pub(crate) directory: Directory,
@@ -94,7 +97,7 @@ pub struct Context {
     timeouts: Timeouts,
     harvest: Harvest,
     budget: Arc<Budget>,
-    /// For judging mail from outside; `None`: it is not judged.
+    /// The resolver for filtering inbound mail. If it is `None`, the DNS-based checks are skipped.
     resolver: Option<Resolver>,
     filter: Arc<Filter>,
     outside: Outside,
@@ -105,7 +108,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// `host` is this node's name in greetings and trace fields.
+    /// Creates the context. `host` is this node's name in greetings and trace fields.
     pub fn new(
         stores: Stores,
         directory: Directory,
@@ -137,39 +140,39 @@ impl Context {
         }
     }
 
-    /// Learns from what it sees.
+    /// Enables automatic Bayes training.
     pub fn with_lessons(self, lessons: Lessons) -> Self {
         let filter = Filter { lessons: Some(lessons), ..Filter::default() };
         Self { filter: Arc::new(filter), ..self }
     }
 
-    /// Notes what becomes of messages.
+    /// Enables message tracking.
     pub fn with_history(self, history: History) -> Self {
         Self { history: Some(history), ..self }
     }
 
-    /// What became of messages on this node.
+    /// Returns this node's message tracker.
     pub fn history(&self) -> Option<&History> {
         self.history.as_ref()
     }
 
-    /// Judges mail from outside, with the help of DNS.
+    /// Enables the DNS-based filtering of inbound mail.
     pub fn with_resolver(self, resolver: Resolver) -> Self {
         Self { resolver: Some(resolver), ..self }
     }
 
-    /// With other timeouts.
+    /// Overrides the default timeouts.
     pub fn with_timeouts(self, timeouts: Timeouts) -> Self {
         Self { timeouts, ..self }
     }
 }
 
-/// How long the end of a running message is waited for when the service stops.
+/// How long shutdown waits for messages that are being received.
 const STOP_GRACE: Duration = Duration::from_secs(10);
-/// Pause after `accept` failed, for instance because file descriptors ran out.
+/// The delay after `accept` fails, for example because the process is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves connections until `stop`; returns when the last one has ended.
+/// Serves connections until `stop` is cancelled, and returns when the last connection has ended.
 pub async fn serve(
     listener: TcpListener,
     mode: Mode,

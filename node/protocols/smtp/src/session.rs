@@ -1,7 +1,8 @@
-//! The server's side of a connection as a state machine: without IO, clock or directory.
+//! The server side of an SMTP session as a state machine, without I/O, clock or directory access.
 //!
-//! Bytes go in by [`Session::receive`]; [`Session::advance`] says what is to be done; [`Session::take_output`] has the bytes for the
-//! client. An [`Action`] that asks something is answered by [`Session::answer`] before `advance` is called again.
+//! [`Session::receive`] takes input, [`Session::advance`] returns the next action, and
+//! [`Session::take_output`] returns the bytes for the client. A [`SessionAction`] that needs a
+//! result must be completed with [`Session::answer`] before `advance` is called again.
 
 mod command;
 mod input;
@@ -14,220 +15,219 @@ use crate::codec::{
     Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Refused, Reply,
 };
 
-/// What a listener is for.
+/// The role of a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mode {
-    /// Port 25: mail from anywhere to recipients of ours.
+    /// Port 25: mail from any client to local recipients.
     Transfer,
-    /// Port 587: mail from users of ours, STARTTLS.
+    /// Port 587: submission by local users, with STARTTLS.
     Submission,
-    /// Port 465: mail from users of ours, TLS from the start.
+    /// Port 465: submission by local users, with implicit TLS.
     SubmissionTls,
 }
 
 impl Mode {
-    /// For users of ours (RFC 6409), not for strangers.
+    /// Returns whether the listener is for message submission by authenticated users (RFC 6409).
     pub const fn is_submission(self) -> bool {
         !matches!(self, Self::Transfer)
     }
 }
 
-/// Limits that a client runs into.
+/// The configurable limits of a session.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Largest message in bytes.
+    /// Maximum message size in bytes.
     pub message: u64,
-    /// Most recipients of one message.
+    /// Maximum number of recipients of one message.
     pub recipients: usize,
-    /// Most Received fields.
+    /// Maximum number of Received fields.
     pub hops: usize,
 }
 
-/// Most errors in one connection.
+/// Maximum number of errors in one connection.
 pub const MAX_ERRORS: u32 = 20;
-/// Most failed sign-ons in one connection.
+/// Maximum number of failed authentication attempts in one connection.
 pub const MAX_SIGN_ON_FAILURES: u32 = 3;
-/// Most commands but RCPT and BDAT without a message being accepted.
+/// Maximum number of commands, other than RCPT and BDAT, without an accepted message.
 pub const MAX_COMMANDS: u32 = 200;
-/// Longest line of a SASL exchange: 64 KiB in base64.
+/// Maximum length of a line in a SASL exchange: 64 KiB in base64.
 pub const MAX_SASL_LINE: usize = 64 * 1024 / 3 * 4 + 8;
 
-/// What a session knows from the start.
+/// The initial configuration of a session.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// This host's name.
     pub host: String,
-    /// What the listener is for.
     pub mode: Mode,
     /// STARTTLS can be offered.
     pub tls_available: bool,
-    /// The connection is under TLS already.
+    /// The connection already uses TLS.
     pub tls: bool,
-    /// Limits.
     pub limits: Limits,
-    /// SASL mechanisms to offer now.
+    /// The SASL mechanisms that are currently advertised.
     pub mechanisms: Vec<&'static str>,
-    /// Domain of addresses that come without one; `None`: the client is no device of ours.
+    /// The domain that qualifies addresses without one, or `None` if the client is not on a private
+    /// network.
     pub home: Option<String>,
-    /// The client's address as a domain, such as `[192.0.2.1]`.
+    /// The client's IP address as an address literal, such as `[192.0.2.1]`.
     pub literal: String,
 }
 
-/// A user who has signed on.
+/// The user that a session has authenticated as.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
-    /// Which account.
     pub account: AccountId,
-    /// Who has signed on, if the account is somebody else's.
+    /// The account that authenticated, if it acts as another account.
     pub acting: Option<AccountId>,
-    /// Name for the log.
+    /// The name to use in the log.
     pub name: String,
-    /// Largest message in bytes that the user may send, if not what all may.
+    /// The user's own maximum message size in bytes, if one is set.
     pub largest: Option<u64>,
-    /// Domain of addresses that come without one.
+    /// The domain that qualifies addresses without one.
     pub home: String,
 }
 
-/// A recipient that was accepted.
+/// An accepted recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recipient {
-    /// As given.
+    /// The address as the client specified it.
     pub address: Address,
-    /// ORCPT.
+    /// The ORCPT parameter.
     pub original: Option<String>,
-    /// NOTIFY.
+    /// The NOTIFY parameter as a bit set.
     pub notify: u8,
-    /// Where it leads.
+    /// The mailboxes and remote addresses that the recipient resolves to.
     pub targets: Vec<Target>,
 }
 
 /// A message with its envelope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// MAIL.
+    /// The arguments of MAIL.
     pub mail: MailFrom,
-    /// Accepted recipients.
+    /// The accepted recipients.
     pub recipients: Vec<Recipient>,
-    /// The message.
     pub message: Vec<u8>,
 }
 
 impl Transaction {
-    /// The sender; `None` is the null sender.
+    /// Returns the envelope sender, or `None` for the null sender.
     pub fn sender(&self) -> Option<&Address> {
         self.mail.path.as_ref().map(|path| &path.address)
     }
 }
 
-/// What the shell is to do.
+/// An action that the I/O layer must perform for the session.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Send the output, then start TLS; [`Session::tls_started`] follows.
+    /// Send the output, start TLS and then call [`Session::tls_started`].
     StartTls,
-    /// Start a SASL exchange → [`Answer::SignOn`].
+    /// Start a SASL exchange. The result is [`ActionResult::Auth`].
     SignOn(Auth),
-    /// The client's next SASL message → [`Answer::SignOn`].
+    /// Process the client's next SASL message. The result is [`ActionResult::Auth`].
     Sasl(Vec<u8>),
-    /// The client gave up the exchange. No answer.
+    /// Abandon the SASL exchange. This action has no result.
     CancelSignOn,
-    /// May the user send as this address? → [`Answer::Checked`].
+    /// Check whether the user may send as this address. The result is [`ActionResult::Checked`].
     CheckSender(Address),
-    /// Send what waits for this domain → [`Answer::Checked`].
+    /// Flush the queue for this domain (ETRN). The result is [`ActionResult::Checked`].
     Flush(String),
-    /// Where does this address lead? → [`Answer::Resolved`].
+    /// Resolve a recipient. The result is [`ActionResult::Resolved`].
     Resolve {
-        /// RCPT.
+        /// The arguments of RCPT.
         rcpt: Box<RcptTo>,
-        /// Announced size, or 0.
+        /// The size declared with SIZE, or 0.
         size: u64,
-        /// The sender is the null sender, as that of a report.
+        /// The transaction has the null sender, as a DSN does.
         from_nobody: bool,
     },
-    /// Take responsibility for the message → [`Answer::Accepted`].
+    /// Take responsibility for the message. The result is [`ActionResult::Accepted`].
     Accept(Box<Transaction>),
-    /// Send the output, then close.
+    /// Send the output and close the connection.
     Close,
 }
 
-/// How a sign-on goes on.
+/// The next step of a SASL exchange.
 #[derive(Debug, PartialEq, Eq)]
 pub enum SignOn {
-    /// Send this.
+    /// The challenge to send to the client.
     Challenge(Vec<u8>),
-    /// Signed on; the bytes must reach the client first, if any.
+    /// Authentication succeeded. Any additional data must be sent to the client first.
     Done(User, Vec<u8>),
-    /// Refused.
+    /// Authentication failed.
     Failed(Reply),
 }
 
-/// Answer to an [`Action`].
+/// The result of a [`SessionAction`].
 #[derive(Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// To SignOn and Sasl.
+    /// The result of `StartAuth` or `Sasl`.
     SignOn(SignOn),
-    /// To CheckSender and Flush: this is the reply.
+    /// The reply for `CheckSender` or `Flush`.
     Checked(Reply),
-    /// To Accept: this is the reply, and the id of the message in the log.
+    /// The reply for `Accept`, and the log id of the message.
     Accepted(Reply, String),
-    /// To CheckSender and Accept: it is refused.
+    /// The rejection for `CheckSender` or `Accept`.
     Refused(Refused),
-    /// To Resolve.
+    /// The result of `Resolve`.
     Resolved(Result<Recipient, Reply>),
 }
 
 #[derive(Debug, Default)]
 enum State {
-    /// Commands; no transaction.
+    /// Reading commands outside a transaction.
     #[default]
     Idle,
-    /// Commands; after MAIL.
+    /// Reading commands after MAIL.
     Mail(Box<Transaction>),
-    /// The text after DATA.
+    /// Reading the message after DATA.
     Data(Box<Transaction>, DataReader),
-    /// Commands; between chunks.
+    /// Reading commands between BDAT chunks.
     BetweenChunks(Box<Transaction>, ChunkReader),
-    /// The octets of a chunk.
+    /// Reading the octets of a chunk.
     Chunk(Box<Transaction>, ChunkReader, bool),
-    /// The octets of a chunk that is refused with this reply.
+    /// Discarding the octets of a chunk that is rejected with this reply.
     SkipChunk(ChunkReader, Reply),
     /// The next line is a SASL message.
     Sasl,
-    /// The next line answers the last server data.
+    /// The next line acknowledges the server's final SASL data.
     SaslLast(User),
-    /// An action waits for its answer.
+    /// This state and the five that follow wait for the result of an action.
     SigningOn,
     CheckingSender(Box<MailFrom>),
     Flushing,
     Resolving(Box<Transaction>),
     Accepting,
     StartingTls,
-    /// The connection ends.
+    /// The connection is closing.
     Closed,
 }
 
-/// What the session waits for; decides how long the shell waits.
+/// The input that the session expects, which determines the read timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expects {
     /// A command or SASL line.
     Line,
     /// Message data.
     Data,
-    /// Message data whose last line is a dot that does not end it: the client may take it for the end.
+    /// Message data whose last line is a dot with non-standard line endings, which the client may
+    /// regard as the end of data.
     BrokenData,
 }
 
-/// A sender, a recipient or a message that was refused before there was anything to accept.
+/// A sender, recipient or message that was rejected before the message reached the acceptance
+/// stage.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NotTaken {
-    /// Envelope sender; empty: nobody.
+    /// The envelope sender, or empty for the null sender.
     pub sender: String,
-    /// Those that it is about.
+    /// The affected recipients.
     pub recipients: Vec<String>,
-    /// What was answered.
+    /// The reply that was sent.
     pub reply: Reply,
 }
 
-/// One connection.
+/// The protocol state of one connection.
 #[derive(Debug)]
 pub struct Session {
     settings: Settings,
@@ -241,13 +241,13 @@ pub struct Session {
     errors: u32,
     sign_on_failures: u32,
     commands: u32,
-    /// The recipient that is asked about.
+    /// The recipient that is being resolved.
     asked: String,
     not_taken: Vec<NotTaken>,
 }
 
 impl Session {
-    /// A new connection; the greeting is in the output.
+    /// Creates a session with the greeting in its output.
     pub fn new(settings: Settings) -> Self {
         let output = format!("220 {} ESMTP Posthouse\r\n", settings.host).into_bytes();
         Self {
@@ -267,18 +267,19 @@ impl Session {
         }
     }
 
-    /// Bytes for the client; they are to be sent before more is read.
+    /// Returns the pending output, which must be sent before more input is read.
     pub fn take_output(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.output)
     }
 
-    /// What was refused since the last call.
+    /// Returns the rejections since the last call.
     pub fn take_not_taken(&mut self) -> Vec<NotTaken> {
         std::mem::take(&mut self.not_taken)
     }
 
     fn note(&mut self, mail: &MailFrom, recipients: Vec<String>, reply: Reply) {
-        // the rest follows in another transaction, or it is no attempt to send at all
+        // Excess recipients follow in another transaction, and a command out of sequence is not a
+        // delivery attempt.
         if !matches!(reply, Reply::TooManyRecipients | Reply::BadSequence) {
             let sender =
                 mail.path.as_ref().map(|path| path.address.to_string()).unwrap_or_default();
@@ -291,27 +292,27 @@ impl Session {
         self.note(&transaction.mail, recipients.collect(), reply);
     }
 
-    /// Who has signed on.
+    /// Returns the authenticated user.
     pub fn user(&self) -> Option<&User> {
         self.user.as_ref()
     }
 
-    /// What the client calls itself.
+    /// Returns the client's HELO name.
     pub fn helo(&self) -> String {
         self.helo.as_ref().map(ToString::to_string).unwrap_or_default()
     }
 
-    /// Whether the client said EHLO.
+    /// Returns whether the client sent EHLO.
     pub fn is_extended(&self) -> bool {
         self.extended
     }
 
-    /// SASL mechanisms to offer from now on.
+    /// Sets the SASL mechanisms to advertise.
     pub fn set_mechanisms(&mut self, mechanisms: Vec<&'static str>) {
         self.settings.mechanisms = mechanisms;
     }
 
-    /// What comes next from the client.
+    /// Returns the input that is expected next.
     pub fn expects(&self) -> Expects {
         match &self.state {
             State::Data(_, reader) if reader.seems_ended() => Expects::BrokenData,
@@ -320,7 +321,8 @@ impl Session {
         }
     }
 
-    /// TLS has been started: everything that was learned before is forgotten (RFC 3207 §4.2).
+    /// Resets the session after the TLS handshake, discarding everything that the client sent
+    /// before it (RFC 3207 §4.2).
     pub fn tls_started(&mut self, mechanisms: Vec<&'static str>) {
         self.settings.tls = true;
         self.settings.mechanisms = mechanisms;
@@ -332,7 +334,7 @@ impl Session {
         self.state = State::Idle;
     }
 
-    /// The client has been silent for too long.
+    /// Closes the session because the client timed out.
     pub fn timed_out(&mut self) {
         let reply = match self.expects() {
             Expects::BrokenData => Reply::NotEnded,
@@ -341,21 +343,23 @@ impl Session {
         self.close(reply);
     }
 
-    /// The service stops: said only where the client can understand it.
+    /// Closes the session for shutdown, but only between commands, where the client can interpret
+    /// the reply.
     pub fn stop(&mut self) {
         if self.expects() == Expects::Line {
             self.close(Reply::Stopping);
         }
     }
 
-    /// Whoever signed on may not go on: said only where the client can understand it.
+    /// Closes the session because the user's access was revoked, but only between commands, where
+    /// the client can interpret the reply.
     pub fn put_out(&mut self, reply: Reply) {
         if self.expects() == Expects::Line {
             self.close(reply);
         }
     }
 
-    /// Largest message in bytes, and what is said of a larger one.
+    /// Returns the maximum message size in bytes and the reply for a larger message.
     fn largest(&self) -> (u64, Reply) {
         let all = self.settings.limits.message;
         match self.user.as_ref().and_then(|user| user.largest) {
@@ -380,14 +384,15 @@ impl Session {
         self.state = State::Closed;
     }
 
-    /// A reply to a command that failed; too many of them end the connection.
+    /// Sends the reply to a failed command and closes the connection after too many errors.
     fn refuse(&mut self, reply: Reply) {
         self.refuse_for(reply, None);
     }
 
     fn refuse_for(&mut self, reply: Reply, word: Option<&str>) {
         self.reply_with(reply, word);
-        // who has more recipients than fit sends the rest in another transaction: that is no error of his
+        // Exceeding the recipient limit is not a client error, because the client sends the rest in
+        // another transaction.
         if reply.is_error() && reply != Reply::TooManyRecipients {
             self.errors += 1;
         }

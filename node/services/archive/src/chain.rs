@@ -1,4 +1,5 @@
-//! Whether a volume is what it was: each record names the one before it, and a record of an erasure what is gone.
+//! Verifies the hash chain of a volume. Each record contains the hash of its predecessor, and an
+//! erasure record describes the gaps that it leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,40 +13,40 @@ use crate::{
     seals::erasure,
 };
 
-/// Problems that are told of one volume.
+/// The maximum number of problems reported for one volume.
 const PROBLEMS: usize = 100;
-/// Records that are asked for at once.
+/// The number of records read per request.
 const PORTION: u32 = 1000;
-/// Bytes of messages after which a check answers, and is asked to go on.
+/// The number of message bytes after which verification returns, to be continued by the next call.
 const BYTES: usize = 64 << 20;
 
-/// What a part of a check has found.
+/// The result of one stage of an integrity check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = ArchiveCheck)]
 pub struct Verified {
-    /// Messages that were read and are unchanged.
+    /// The number of messages that were read and are unchanged.
     pub messages: u32,
-    /// Messages that retention has erased.
+    /// The number of messages that retention has erased.
     pub erased: u64,
-    /// What is wrong.
+    /// The problems found.
     pub problems: Vec<String>,
-    /// The check goes on behind this record.
+    /// The record after which the check continues.
     pub next: Option<u32>,
 }
 
-/// A walk along the chain, from its end.
+/// The state of a backwards pass over the hash chain.
 #[derive(Default)]
 pub(crate) struct Walk {
     pub(crate) problems: Vec<String>,
     /// The newest record that is never erased.
     pub(crate) lasting: Option<(Uid, BodyHash)>,
     erased: u64,
-    /// The records of erasures, and their hashes as they are announced.
+    /// The numbers of the erasure records, with their hashes in the announced form.
     erasures: Vec<(Uid, String)>,
-    /// What the record behind the next one names; `None` where that is not known.
+    /// The hash that the next record must have according to its successor, or `None` if unknown.
     expected: Option<BodyHash>,
     gaps: BTreeMap<BodyHash, Gap>,
-    /// Seals whose records have not come yet.
+    /// The seals whose records have not been reached yet.
     unseen: BTreeSet<(Uid, String)>,
 }
 
@@ -56,7 +57,7 @@ impl Walk {
         }
     }
 
-    /// Whether the chain leads here, over what was erased.
+    /// Returns whether the chain leads to `link`, skipping erased gaps.
     fn arrives_at(&mut self, link: BodyHash) -> bool {
         while let Some(gap) = self.expected.and_then(|expected| self.gaps.remove(&expected)) {
             self.expected = Some(gap.previous);
@@ -90,7 +91,8 @@ impl Walk {
 }
 
 impl Archive {
-    /// Checks the records from `first` on, and that the seals name some of them. Messages are not read.
+    /// Verifies the records from `first` onwards, and that each seal matches one of them. Messages
+    /// are not read.
     pub(crate) async fn walk(&self, volume: Volume, first: Uid, seals: &[Seal]) -> Result<Walk> {
         let unseen = seals.iter().map(|seal| (seal.number, seal.hash.clone())).collect();
         let mut walk = Walk { unseen, ..Walk::default() };
@@ -108,7 +110,7 @@ impl Archive {
         }
         let Sealing { seal, erased: allowed, announced, .. } =
             Sealing::of(&self.directory, volume.id);
-        // the others were compared before they were sealed
+        // Earlier erasures were checked before they were sealed.
         let sealed = seal.map_or(0, |seal| seal.number);
         let forged = (walk.erasures.iter())
             .find(|(number, hash)| *number > sealed && !announced.contains(hash))
@@ -140,10 +142,12 @@ impl Archive {
         Ok(false)
     }
 
-    /// Checks a part of a volume. The first part (`after` 0) has the whole chain, against its last seal and those that somebody has kept
-    /// elsewhere; each part reads some messages. It tells nothing of what is in them.
+    /// Verifies one stage of a volume. The first stage (`after` is 0) checks the whole chain
+    /// against the last seal and any externally stored seals. Every stage reads a batch of
+    /// messages. The result reveals nothing about their content.
     pub async fn verify(&self, id: MailboxId, after: Uid, kept: &[Seal]) -> Result<Verified> {
-        // before the volume: a newer seal would name a record that is not looked at
+        // The seal is read before the volume, because a newer seal would refer to a record outside
+        // the checked range.
         let seals = Sealing::of(&self.directory, id).seal.into_iter().chain(kept.iter().cloned());
         let seals: Vec<_> = seals.collect();
         let mut found = Verified::default();
@@ -162,7 +166,7 @@ impl Archive {
         let mut bytes = 0;
         for row in rows.next(PORTION).await?.unwrap_or_default() {
             found.next = Some(row.stored.number).filter(|number| *number < volume.last);
-            // of the others the walk has told
+            // The chain verification has already reported the other cases.
             let (Some(_), Some(body)) = (row.record, row.stored.message) else { continue };
             match self.body(&volume, body).await {
                 Ok(message) => {

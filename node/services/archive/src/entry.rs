@@ -1,4 +1,4 @@
-//! Whether a message is archived, and what is written down of its envelope.
+//! Decides whether a message is archived, and builds its archived envelope.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -9,13 +9,14 @@ use uuid::Uuid;
 
 use crate::Rules;
 
-/// Characters of a subject or an author that are kept beside the message.
+/// The maximum length of the subject or author that is stored with the message.
 const LONGEST: usize = 500;
-/// People in an envelope after whom nobody is named again: hundreds of addresses may lead to the same thousands, and a store takes no
-/// request of that size.
+/// The number of expanded recipients after which duplicates are omitted. Hundreds of addresses may
+/// expand to the same thousands of users, and a store would reject a request of that size.
 const REPEATED: usize = 1000;
 
-/// The envelope of a message as the archive keeps it; `None` if the rules do not want it. From memory.
+/// Returns the envelope to archive for a message, or `None` if the rules exclude the message. This
+/// function performs no I/O.
 pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
     let Arriving { delivery, sender, provenance, message } = *arriving;
     let header = Header::of(message);
@@ -24,7 +25,7 @@ pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
     let mut author = author.filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
     let author: String = author.next().unwrap_or_default().chars().take(LONGEST).collect();
 
-    // anybody outside can write an address of ours
+    // An external sender can forge a local address.
     let is_ours = !provenance.signed_on.is_empty() || provenance.client.is_none();
     let written = if sender.is_empty() { &author } else { sender };
     let owner = if is_ours { directory.with_address(written) } else { Vec::new() };
@@ -46,7 +47,7 @@ pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
     Some(Entry { delivery, ways, sender, recipients, signed_on, client, author, subject })
 }
 
-/// For which domains a message is mail of which direction.
+/// Returns the domains and directions under which a message is classified.
 fn ways(
     directory: &Directory,
     (is_ours, from): (bool, &BTreeSet<Uuid>),
@@ -66,7 +67,7 @@ fn ways(
             stays = true;
         }
         if homes.contains(&None) || (homes.is_empty() && given.is_none()) {
-            // an address of ours may pass it on
+            // A local address may forward the message to an external one.
             ways.extend(given.map(|domain| (Some(domain), away)));
             leaves |= is_ours || given.is_none();
         }
@@ -92,7 +93,7 @@ fn recipients(directory: &Directory, all: &[Addressed]) -> Vec<Recipient> {
         if targets.is_empty() {
             targets.extend(directory.resolve(&to.address).targets);
         }
-        // for each domain, as the directions go by that
+        // Duplicates are tracked per domain, because directions are determined per domain.
         let domain = domain_of(directory, &to.address);
         targets.retain(|one| named.insert((domain, one.clone())) || count < REPEATED);
         count += targets.len();
@@ -111,7 +112,7 @@ fn person(directory: &Directory, id: Uuid) -> Party {
     Party { address: name.unwrap_or_default(), account: Some(id) }
 }
 
-/// The domain of ours that somebody is in.
+/// Returns the local domain that a party belongs to.
 fn home_of(directory: &Directory, party: &Party) -> Option<Uuid> {
     let account = party.account.and_then(|id| directory.account(AccountId(id)));
     account.map(|account| account.domain.0).or_else(|| domain_of(directory, &party.address))

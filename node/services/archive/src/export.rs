@@ -1,4 +1,4 @@
-//! What a search finds as a zip file, made while it is taken.
+//! Exports search results as a streamed ZIP file.
 
 mod check;
 
@@ -27,21 +27,22 @@ use crate::{
 };
 pub use check::{CheckedExport, check_export};
 
-/// What the line of the audit log begins with that has the fingerprint of an export.
+/// The prefix of the audit log entry that records an export's fingerprint.
 pub const EXPORT_DONE: &str = "an export of the archive is complete, with the fingerprint ";
-/// Most messages in one export: the list of a zip file's names is in memory until its end.
+/// The maximum number of messages in one export. The ZIP central directory stays in memory until
+/// the end.
 const MOST: u64 = 100_000;
 const SUMS: &str = "SHA256SUMS";
 const ABOUT: &str = "export.json";
 
-/// The file beside a message.
+/// The JSON file that accompanies an exported message.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Beside {
     #[serde(flatten)]
     envelope: ArchivedMessage,
-    /// Of [`Self::record`]: what the next record of the volume names.
+    /// The hash of [`Self::record`], which the next record in the volume refers to.
     record_blake3: String,
-    /// As it is stored, in hexadecimal digits. All else here is made of it.
+    /// The stored record in hexadecimal. All other fields are derived from it.
     record: String,
 }
 
@@ -52,18 +53,18 @@ impl Beside {
     }
 }
 
-/// What an export says of itself.
+/// The metadata of an export.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct About {
     made: String,
     by: String,
     question: String,
     messages: u64,
-    /// What should be in it and is not.
+    /// The messages that should have been exported but could not be.
     problems: Vec<String>,
 }
 
-/// An export that is in the audit log, and can be taken.
+/// An export that has been recorded in the audit log and is ready to be downloaded.
 pub struct Export {
     searcher: Searcher,
     about: About,
@@ -71,7 +72,7 @@ pub struct Export {
 }
 
 impl Searcher {
-    /// Finds what is to be exported.
+    /// Logs the export and finds the messages to include.
     pub async fn export(&self, question: &Question) -> Result<Export> {
         question.check()?;
         self.log(format!("exports from the archive: {}", question.in_words())).await?;
@@ -99,13 +100,14 @@ impl Searcher {
 }
 
 impl Export {
-    /// The file, in pieces. One that breaks off ends with the reason, and is no zip file.
+    /// Streams the ZIP file in chunks. A failed export ends with the error and is not a valid ZIP
+    /// file.
     pub fn pieces(self) -> mpsc::Receiver<Result<Bytes>> {
         let (out, pieces) = mpsc::channel(2);
         let spawner = self.searcher.archive.env.spawner.clone();
         let work = async move {
             if let Err(error) = self.write(&out).await {
-                // whoever took it may have gone
+                // The receiver may have been dropped.
                 let _ = out.send(Err(error)).await;
             }
         };
@@ -153,7 +155,7 @@ fn failed(error: impl std::fmt::Display) -> ArchiveError {
     ArchiveError::Unavailable(format!("the export broke off: {error}"))
 }
 
-/// Bytes that are packed and not sent yet.
+/// Compressed bytes that have not been sent yet.
 #[derive(Clone, Default)]
 struct Written(Arc<Mutex<Vec<u8>>>);
 
@@ -176,7 +178,7 @@ impl Write for Written {
 struct Packer {
     zip: ZipWriter<StreamWriter<Written>>,
     written: Written,
-    /// As `sha256sum` writes them.
+    /// The checksums in `sha256sum` format.
     sums: String,
 }
 
@@ -186,7 +188,7 @@ impl Packer {
         Self { zip: ZipWriter::new_stream(written.clone()), written, sums: String::new() }
     }
 
-    /// Returns the hash of the file.
+    /// Adds a file and returns its SHA-256 hash.
     fn add(&mut self, name: &str, bytes: &[u8]) -> io::Result<String> {
         self.zip.start_file(name, SimpleFileOptions::default().compression_level(Some(1)))?;
         self.zip.write_all(bytes)?;
@@ -195,7 +197,7 @@ impl Packer {
         Ok(sum)
     }
 
-    /// The last bytes, and the hash of the list of hashes.
+    /// Returns the remaining bytes and the hash of the checksum file.
     fn finish(mut self, about: &About) -> io::Result<(Bytes, String)> {
         self.add(ABOUT, &serde_json::to_vec_pretty(about)?)?;
         let sums = mem::take(&mut self.sums);

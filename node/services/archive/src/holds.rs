@@ -1,4 +1,5 @@
-//! Holds: mail that must not be erased, in the archive and in the mailboxes of the people whom it concerns.
+//! Legal holds, which prevent mail from being erased from the archive and from the affected
+//! mailboxes.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Change, Directory, Space};
@@ -6,33 +7,34 @@ use posthouse_store::Entry;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// Mail of a person or an address in some time. With neither, that of everybody.
+/// A hold on the mail of an account or address in a time range. With neither an account nor an
+/// address, it covers all mail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    /// The person, under whatever address. It goes on after the account is removed.
+    /// The account, under any of its addresses. The hold persists after the account is removed.
     pub account: Option<Uuid>,
     /// The address, in lower case.
     pub address: Option<String>,
-    /// Mail from this time on, in milliseconds since the Unix epoch.
+    /// The inclusive start of the range, in milliseconds since the Unix epoch.
     pub since: Option<u64>,
-    /// Mail before this time.
+    /// The exclusive end of the range.
     pub before: Option<u64>,
-    /// Why.
+    /// The reason for the hold.
     pub reason: String,
-    /// Who has placed it.
+    /// The administrator who placed the hold.
     pub by: String,
-    /// When.
+    /// The time at which the hold was placed.
     pub at: u64,
 }
 
 impl Hold {
-    /// Whether mail of this time is meant.
+    /// Returns whether the time range includes `at`.
     pub fn spans(&self, at: Timestamp) -> bool {
         self.since.is_none_or(|since| since <= at.0)
             && self.before.is_none_or(|before| at.0 < before)
     }
 
-    /// Whether an archived message must stay.
+    /// Returns whether the hold protects an archived message.
     pub(crate) fn covers(&self, at: Timestamp, entry: &Entry) -> bool {
         let is_meant = |(address, account): (&str, Option<Uuid>)| {
             (account.is_some() && account == self.account)
@@ -45,14 +47,14 @@ impl Hold {
         self.account.is_none() && self.address.is_none()
     }
 
-    /// Places a hold, or lifts it.
+    /// Returns the change that places a hold, or releases it for `None`.
     pub fn set(id: Uuid, hold: Option<&Self>) -> Change {
         let value = hold.and_then(|hold| serde_json::to_string(hold).ok());
         Change::PutDocument { space: Space::Hold, key: id.as_bytes().to_vec(), value }
     }
 }
 
-/// All holds with their ids. One that cannot be read holds everything.
+/// Returns all holds with their ids. A hold that cannot be parsed covers all mail.
 pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
     let unread = || Hold { reason: "it cannot be read".into(), ..Hold::default() };
     let all = directory.documents(Space::Hold, &[]).into_iter();
@@ -68,9 +70,10 @@ pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
 pub struct Held(pub Vec<Hold>);
 
 impl Held {
-    /// Those on the mailbox of an account, also of one that was removed. From memory: ask anew before each portion that is erased.
+    /// Returns the holds on an account's mailbox, even if the account was removed. This reads from
+    /// memory and should be called again before each batch that is erased.
     pub fn of(directory: &Directory, account: AccountId) -> Self {
-        // a hold names one account, but several kept mailboxes may have had its address
+        // A hold names one account, but several retained mailboxes may have had its address.
         let kept = directory.kept_mailbox(account);
         let had = |address: &String| {
             kept.as_ref()
@@ -84,12 +87,12 @@ impl Held {
         Self(holds(directory).into_iter().map(|(_, hold)| hold).filter(is_on_it).collect())
     }
 
-    /// Whether there is any: then the mailbox must not be erased.
+    /// Returns whether any hold applies, in which case the mailbox must not be erased.
     pub fn any(&self) -> bool {
         !self.0.is_empty()
     }
 
-    /// Whether an item that was received at this time must stay.
+    /// Returns whether an item received at this time is on hold.
     pub fn covers(&self, received: Timestamp) -> bool {
         self.0.iter().any(|hold| hold.spans(received))
     }

@@ -1,6 +1,8 @@
-//! The archive: what is kept of all mail, for how long, who finds it, and the proof that it is unchanged.
+//! The compliance archive: which mail is archived and for how long, who may search it, and the
+//! proof that it is unchanged.
 //!
-//! Stores take the mail themselves, by the answers of [`entry`]. All else goes through [`Archive`], on any node.
+//! Stores archive mail themselves, as directed by [`build_entry`]. All other operations go through
+//! [`Archive`] on any node.
 #![forbid(unsafe_code)]
 
 mod chain;
@@ -32,30 +34,30 @@ pub use seals::{Seal, Sealing};
 pub use search::{Page, Question};
 pub use shown::{ArchivedMessage, OpenedMessage, time_in_words};
 
-/// The archive of the whole cluster. Cheap to clone.
+/// The cluster-wide archive. The value is cheap to clone.
 #[derive(Clone)]
 pub struct Archive {
-    /// Rules, holds, rights, seals and the audit log.
+    /// The directory, which holds the rules, holds, rights, seals and the audit log.
     pub directory: Directory,
-    /// Where the volumes are.
+    /// The stores, which hold the volumes.
     pub stores: Stores,
-    /// Clock and threads.
+    /// The clock and the task spawner.
     pub env: Environment,
 }
 
-/// Why something is not done.
+/// The reason why an archive operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
-    /// What is asked for is not there, or not for whoever asks.
+    /// The object does not exist, or the caller may not access it.
     #[error("there is no such thing in the archive")]
     NotFound,
-    /// Something else has to be asked.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// Stored bytes are not what they were.
+    /// Stored data is damaged or has been altered.
     #[error("{0}")]
     Damaged(String),
-    /// It may work later.
+    /// A temporary failure. The caller can retry later.
     #[error("{0}")]
     Unavailable(String),
 }

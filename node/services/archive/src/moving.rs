@@ -1,6 +1,7 @@
-//! Volumes of a store that is out of use go to another one. A store is not forgotten while it has any: they count as its mailboxes.
+//! Moves volumes from a retired store to another store. A store is not removed while it holds
+//! volumes, because they count as its mailboxes.
 //!
-//! It may stop anywhere: what is left to do is what the other store lacks.
+//! A move can be interrupted at any point, and resumes with the records that the destination lacks.
 
 use std::mem;
 
@@ -9,12 +10,13 @@ use posthouse_store::{ArchiveChange, Message, Volume};
 
 use crate::{Archive, Result, rows::between};
 
-/// Records and bytes in one request; a larger message goes alone.
+/// The maximum number of records and bytes in one request. A larger message is sent alone.
 const PORTION: u32 = 200;
 const BYTES: usize = 4 << 20;
 
 impl Archive {
-    /// Empties the stores that are out of use and have no users left. For one node at a time.
+    /// Moves the volumes out of retired stores that have no users left. Only one node may run this
+    /// at a time.
     pub async fn leave_retired_stores(&self) -> Result<()> {
         let mut stores = self.directory.stores();
         stores.retain(|store| !store.replicas.is_empty());
@@ -42,7 +44,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Copies what the target lacks, as it is: what was changed shows there as it did here.
+    /// Copies the records that the destination lacks verbatim, so that any tampering remains
+    /// detectable.
     pub(crate) async fn carry(&self, volume: Volume, target: Volume) -> Result<()> {
         let clock = &self.env.clock;
         let mut left = self.rows(volume, between(target.last + 1, volume.last));
@@ -63,7 +66,7 @@ impl Archive {
                         .await?;
                 }
             }
-            // people at work get as much time
+            // Sleeping for as long as the batch took leaves half the time for interactive users.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
         }
         Ok(())

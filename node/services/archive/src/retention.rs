@@ -1,4 +1,4 @@
-//! Erasing what has had its time: the only way out of the archive.
+//! Erases expired messages. This is the only way to delete from the archive.
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::{ArchiveChange, Gap, Month, Recorded, Sought, Uid, Volume};
@@ -10,18 +10,21 @@ use crate::{
 };
 
 const DAY: u64 = 24 * 3600 * 1000;
-/// Messages that one command erases at most: others wait for no more than that.
+/// The maximum number of messages that one command erases, which limits how long other commands
+/// wait.
 const PORTION: u32 = 500;
-/// Erasures after which a volume is sealed: until then the directory has each of them.
+/// The number of erasures after which a volume is sealed. Until then, the directory stores the hash
+/// of each.
 const UNSEALED: usize = 20;
 
 impl Archive {
-    /// Erases what has had its time by `now`, and seals what is new; how many messages went. For one node at a time. What fails in one
-    /// volume is tried again the next time.
+    /// Erases the messages that have expired by `now`, seals new records, and returns the number of
+    /// erased messages. Only one node may run this at a time. A volume that fails is retried on the
+    /// next run.
     pub async fn keep_up(&self, now: Timestamp) -> Result<u64> {
         let (mut erased, mut failed) = (0, None);
         let all = self.stores.copies_of_volumes().await?;
-        // one that is on its way to another store stays as it is
+        // A volume that is being moved to another store is left alone.
         for copies in all.chunk_by(|a, b| a.id == b.id) {
             let [volume] = copies else { continue };
             let done = async {
@@ -49,7 +52,8 @@ impl Archive {
         let mut started = clock.monotonic();
         while let Some(some) = rows.next(PORTION).await? {
             if erased == 0 && !self.due(&some, now).0.is_empty() {
-                // who makes a record older must not have it erased for him
+                // The chain is verified first, so that an attacker cannot get a record erased by
+                // backdating it.
                 let seal = Sealing::of(&self.directory, volume.id).seal;
                 if let Some(problem) = self.walk(volume, 1, seal.as_slice()).await?.problems.first()
                 {
@@ -59,13 +63,13 @@ impl Archive {
             let (numbers, gaps) = self.due(&some, now);
             if !numbers.is_empty() {
                 let mut sealing = Sealing::of(&self.directory, volume.id);
-                // one that has failed is announced once more
+                // An erasure that failed earlier is announced again, but not counted twice.
                 if sealing.announced.insert(erasure(&gaps)) {
                     sealing.erased += numbers.len() as u64;
                 }
                 let what = format!("retention erases {} messages", numbers.len());
                 self.note(volume.id, &sealing, &what).await?;
-                // a hold may have come while that was written
+                // A hold may have been placed while the announcement was being written.
                 if self.due(&some, now).0 != numbers {
                     break;
                 }
@@ -79,14 +83,15 @@ impl Archive {
                     }
                 }
             }
-            // people at work get as much time
+            // Sleeping for as long as the batch took leaves half the time for interactive users.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
             started = clock.monotonic();
         }
         Ok(erased)
     }
 
-    /// Which of these go, by the rules and holds of this moment, and what they are in the chain.
+    /// Returns the records that have expired under the current rules and holds, and the gaps that
+    /// they leave in the chain.
     fn due(&self, rows: &[Row], now: Timestamp) -> (Vec<Uid>, Vec<Gap>) {
         let (rules, holds) = (Rules::of(&self.directory), holds(&self.directory));
         let (mut numbers, mut gaps) = (Vec::new(), Vec::<Gap>::new());

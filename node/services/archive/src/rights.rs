@@ -1,4 +1,4 @@
-//! Who may search the archive. No other right includes this one.
+//! The right to search the archive, which no other right implies.
 
 use posthouse_directory::{AccountId, Actor, Change, Directory, Space};
 use serde::{Deserialize, Serialize};
@@ -6,20 +6,20 @@ use uuid::Uuid;
 
 use crate::{Archive, Result};
 
-/// The right of one user. It goes with the account.
+/// One user's right to search the archive. It is removed with the account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Right {
-    /// Only for mail of these domains; `None`: for all.
+    /// The domains whose mail may be searched, or `None` for all domains.
     pub domains: Option<Vec<Uuid>>,
 }
 
 impl Right {
-    /// That of an account.
+    /// Returns an account's right, if it has one.
     pub fn of(directory: &Directory, account: AccountId) -> Option<Self> {
         serde_json::from_str(&directory.document(Space::ArchiveRight, account.0.as_bytes())?).ok()
     }
 
-    /// All who have one.
+    /// Returns all accounts that have the right.
     pub fn all(directory: &Directory) -> Vec<(AccountId, Self)> {
         let all = directory.documents(Space::ArchiveRight, &[]).into_iter();
         all.filter_map(|(key, text)| {
@@ -28,7 +28,7 @@ impl Right {
         .collect()
     }
 
-    /// Grants it, or takes it back.
+    /// Returns the change that grants the right, or revokes it for `None`.
     pub fn set(account: AccountId, right: Option<&Self>) -> Change {
         let value = right.and_then(|right| serde_json::to_string(right).ok());
         Change::PutDocument {
@@ -39,7 +39,8 @@ impl Right {
     }
 }
 
-/// The archive for somebody who has the right: the only way to its mail. Whatever it answers is in the audit log before.
+/// Access to the archive for an authorised account, and the only way to read archived mail. Every
+/// operation is written to the audit log before it returns results.
 #[derive(Clone)]
 pub struct Searcher {
     pub(crate) archive: Archive,
@@ -49,7 +50,8 @@ pub struct Searcher {
 }
 
 impl Archive {
-    /// `None` if the account has not the right. `actor` is who asks: the account, or the command line in its name.
+    /// Returns `None` if the account lacks the right. `actor` is the requester: the account itself,
+    /// or the command line acting on its behalf.
     pub fn searcher(&self, actor: Actor, account: AccountId) -> Option<Searcher> {
         let right = Right::of(&self.directory, account)?;
         Some(Searcher { archive: self.clone(), right, account, actor })
@@ -57,14 +59,14 @@ impl Archive {
 }
 
 impl Searcher {
-    /// The address of whose right it is.
+    /// Returns the address of the account whose right is being used.
     pub(crate) fn name(&self) -> String {
         let directory = &self.archive.directory;
         let address = directory.account(self.account).and_then(|one| directory.address_of(&one));
         address.unwrap_or_else(|| self.account.0.to_string())
     }
 
-    /// On return a majority has the line on disk.
+    /// Writes an audit log entry. The entry is durable on a quorum when the call returns.
     pub(crate) async fn log(&self, mut text: String) -> Result<()> {
         if self.actor != Actor::Account(self.account) {
             text += &format!(" (with the right of {})", self.name());

@@ -1,4 +1,4 @@
-//! Reading records and messages of a volume, each compared with its hash.
+//! Reads the records and messages of a volume, verifying each against its hash.
 
 use bytes::Bytes;
 use posthouse_store::{
@@ -8,20 +8,20 @@ use posthouse_store::{
 
 use crate::{Archive, ArchiveError, Result};
 
-/// A record as it was found.
+/// A record as read from the store.
 pub(crate) struct Row {
     pub(crate) stored: ArchiveRow,
-    /// Empty if they cannot be had.
+    /// The encoded record, or empty if it cannot be read.
     pub(crate) bytes: Bytes,
-    /// `None`: it is not what it was.
+    /// The decoded record, or `None` if it is damaged or was altered.
     pub(crate) record: Option<Record>,
 }
 
-/// Some records of a volume, read in portions.
+/// Reads a set of records from a volume in batches.
 pub(crate) struct Rows<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) volume: Volume,
-    /// What is left.
+    /// The record numbers that remain to be read.
     pub(crate) numbers: UidSet,
     pub(crate) ascending: bool,
     pub(crate) sought: Option<&'a Sought>,
@@ -35,13 +35,15 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// From `first` to `last`; none if that is before it.
+/// Returns the inclusive range from `first` to `last`, which is empty if `last` is less than
+/// `first`.
 pub(crate) fn between(first: u32, last: u32) -> UidSet {
     UidSet(Vec::from_iter((first <= last).then_some((first, last))))
 }
 
 impl Rows<'_> {
-    /// The next ones, which may be none; `None` at the end. Those that are not what they were come whatever is sought.
+    /// Returns the next batch, which may be empty, or `None` at the end. Damaged records are
+    /// returned regardless of the filter.
     pub(crate) async fn next(&mut self, limit: u32) -> Result<Option<Vec<Row>>> {
         if self.numbers.is_empty() {
             return Ok(None);
@@ -62,7 +64,7 @@ impl Rows<'_> {
         for mut stored in rows {
             let bytes = match stored.bytes.take().filter(|bytes| hash(bytes) == stored.link) {
                 Some(bytes) => bytes,
-                // it lies in the body log, or another replica may have it undamaged
+                // The record may be in the body log, or another replica may have an intact copy.
                 None => match self.archive.body(&self.volume, stored.link).await {
                     Err(ArchiveError::Damaged(_) | ArchiveError::NotFound) => Bytes::new(),
                     other => other?,
@@ -82,7 +84,7 @@ pub(crate) fn wrong_answer() -> ArchiveError {
 }
 
 impl Archive {
-    /// These records, the oldest first.
+    /// Returns a cursor over the given records, oldest first.
     pub(crate) fn rows(&self, volume: Volume, numbers: UidSet) -> Rows<'_> {
         Rows { archive: self, volume, numbers, ascending: true, sought: None }
     }
@@ -109,7 +111,7 @@ impl Archive {
         self.ask(volume, Request::ChangeArchive(change)).await.map(drop)
     }
 
-    /// The store has compared the bytes with their hash.
+    /// Reads a body, which the store has verified against its hash.
     pub(crate) async fn body(&self, volume: &Volume, body: BodyHash) -> Result<Bytes> {
         match self.ask(volume, Request::Body { mailbox: volume.id, body }).await? {
             Response::Body(bytes) => Ok(bytes),

@@ -1,4 +1,4 @@
-//! Which mail is archived, and for how long.
+//! The rules for which mail is archived, and for how long.
 
 use posthouse_directory::{Change, Directory, Space};
 use posthouse_store::{Direction, Entry};
@@ -7,58 +7,58 @@ use uuid::Uuid;
 
 const KEY: [u8; 16] = [0; 16];
 
-/// All rules. Without any, nothing is archived.
+/// All archiving rules. Without any, nothing is archived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Rules {
-    /// What is archived.
+    /// The mail that is archived.
     pub scopes: Vec<Scope>,
-    /// For how long.
+    /// The retention periods.
     pub retention: Vec<Retention>,
 }
 
-/// What is archived of a domain.
+/// The mail that is archived for a domain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// `None`: all that have no scope of their own.
+    /// The domain, or `None` for all domains without their own scope.
     pub domain: Option<Uuid>,
-    /// Mail of these directions.
+    /// The mail directions that are archived.
     pub directions: Vec<Direction>,
 }
 
-/// How long some mail stays. What is not said does not matter.
+/// A retention rule. Unset criteria match all mail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// Mail of this domain.
+    /// Matches mail of this domain.
     pub domain: Option<Uuid>,
-    /// Mail from or to this address, in lower case.
+    /// Matches mail from or to this lower-case address.
     pub address: Option<String>,
-    /// Mail of this direction.
+    /// Matches mail in this direction.
     pub direction: Option<Direction>,
-    /// `None`: for ever.
+    /// The retention period, or `None` to keep the mail indefinitely.
     pub days: Option<u32>,
 }
 
-/// Whether any mail is archived.
+/// Returns whether any mail is archived.
 pub fn archives(directory: &Directory) -> bool {
     Rules::of(directory).scopes.iter().any(|scope| !scope.directions.is_empty())
 }
 
 impl Rules {
-    /// The present ones. If they cannot be read, everything is archived for ever.
+    /// Loads the current rules. If they cannot be parsed, all mail is archived indefinitely.
     pub fn of(directory: &Directory) -> Self {
         let Some(text) = directory.document(Space::Archive, &KEY) else { return Self::default() };
         serde_json::from_str(&text).unwrap_or_else(|_| Self::everything())
     }
 
-    /// All mail, for ever.
+    /// Returns rules that archive all mail indefinitely.
     pub fn everything() -> Self {
         use Direction::{In, Internal, Out, Relayed};
         let scopes = vec![Scope { domain: None, directions: vec![In, Out, Internal, Relayed] }];
         Self { scopes, retention: Vec::new() }
     }
 
-    /// Makes these the present ones.
+    /// Returns the change that stores these rules.
     pub fn set(&self) -> Change {
         let value = serde_json::to_string(self).ok();
         Change::PutDocument { space: Space::Archive, key: KEY.to_vec(), value }
@@ -69,8 +69,9 @@ impl Rules {
         of(domain).or_else(|| of(None)).is_some_and(|scope| scope.directions.contains(&direction))
     }
 
-    /// Days that a message stays; `None`: for ever. The longest rule counts, and where a domain or direction for which the message is there has
-    /// no rule, it stays: the short rule of one domain takes nothing from another.
+    /// Returns a message's retention period in days, or `None` for indefinite retention. The
+    /// longest matching rule applies. If any of the message's domains or directions has no rule,
+    /// the message is kept, so one domain's short rule cannot erase another domain's mail.
     pub(crate) fn days(&self, entry: &Entry) -> Option<u32> {
         let concerns = |own: &String| entry.people().any(|(one, _)| one.to_lowercase() == *own);
         let mut longest = None;

@@ -1,4 +1,5 @@
-//! Seals: the hash of a volume's newest record, noted outside its store. Whoever cuts a chain off or writes it anew breaks them.
+//! Seals. A seal is the hash of a volume's newest record, stored outside the volume's store.
+//! Truncating or rewriting the chain breaks the seal.
 
 use std::collections::BTreeSet;
 
@@ -10,32 +11,32 @@ use uuid::Uuid;
 
 use crate::{Archive, Result, rows::hex};
 
-/// A record that is never erased, and stands for all before it.
+/// A record that is never erased, and whose hash covers all earlier records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ArchiveSeal)]
 pub struct Seal {
-    /// Its number.
+    /// The record number.
     pub number: u32,
-    /// Its BLAKE3 hash.
+    /// The BLAKE3 hash of the record.
     pub hash: String,
 }
 
-/// What the directory knows of a volume.
+/// The state of a volume that is stored in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sealing {
     /// The last seal.
     pub seal: Option<Seal>,
-    /// How many messages retention has set out to erase.
+    /// The number of messages whose erasure retention has announced.
     pub erased: u64,
-    /// The hashes of the erasures that it has set out to do since the last seal. A gap leads the chain to whatever it names, so a
-    /// number of messages would not do.
+    /// The hashes of the erasures announced since the last seal. A message count would not be
+    /// enough, because a gap can link the chain to any record.
     pub announced: BTreeSet<String>,
-    /// Why it gets no new seal, and nothing is erased from it.
+    /// The integrity problem that blocks sealing and erasure, or empty if there is none.
     pub problem: String,
 }
 
-/// What an erasure is called in [`Sealing::announced`].
+/// Returns the hash that identifies an erasure in [`SealState::announced`].
 pub(crate) fn erasure(gaps: &[Gap]) -> String {
     let mut hasher = blake3::Hasher::new();
     for gap in gaps {
@@ -45,13 +46,12 @@ pub(crate) fn erasure(gaps: &[Gap]) -> String {
 }
 
 impl Sealing {
-    /// Of one volume.
     pub fn of(directory: &Directory, volume: MailboxId) -> Self {
         let text = directory.document(Space::Archive, volume.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// Of all that have one, also of those that no store has any more.
+    /// Returns the state of every volume that has one, including volumes that no store holds.
     pub fn all(directory: &Directory) -> Vec<(MailboxId, Self)> {
         let all = directory.documents(Space::Archive, &[]).into_iter();
         let ids = all.filter_map(|(key, _)| Uuid::from_slice(&key).ok()).map(MailboxId);
@@ -60,7 +60,7 @@ impl Sealing {
 }
 
 impl Archive {
-    /// Keeps it, with a line in the audit log about the volume.
+    /// Saves the state together with an audit log entry about the volume.
     pub(crate) async fn note(&self, volume: MailboxId, now: &Sealing, what: &str) -> Result<()> {
         let (key, value) = (volume.0.as_bytes().to_vec(), serde_json::to_string(now).ok());
         let line = format!("volume {} of {}: {what}", volume.0.simple(), volume.month());
@@ -78,7 +78,8 @@ impl Archive {
         self.note(volume, &Sealing { problem: problem.to_owned(), ..before }, problem).await
     }
 
-    /// Seals what has come since the last seal, if that still holds: a new one must not cover up what was done.
+    /// Seals the records added since the last seal, provided that the last seal is still valid. A
+    /// new seal must not conceal tampering.
     pub(crate) async fn seal(&self, volume: Volume) -> Result<()> {
         let before = Sealing::of(&self.directory, volume.id);
         let sealed = before.seal.as_ref().map_or(0, |seal| seal.number);

@@ -1,4 +1,4 @@
-//! Searching all volumes, the newest mail first, and reading one message.
+//! Searches all volumes, newest mail first, and reads individual messages.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,43 +14,43 @@ use crate::{
     shown::{id_of, parse_id, time_in_words, word},
 };
 
-/// Most messages on a page.
 const PAGE: usize = 200;
-/// Longest text of a question in bytes, and most words.
+/// The limits on the length of each search field and on the number of words.
 const LONGEST: usize = 400;
 const WORDS: usize = 16;
-/// Messages in which words are looked for at once: where the index has not read them yet, they are read now.
+/// The number of messages covered by one full-text search request. Messages that are not indexed
+/// yet are read on demand.
 const WINDOW: Uid = 5000;
 
-/// What is looked for: all of it has to hold. Parts of addresses and words are enough, in any case.
+/// Search criteria, all of which must match. Addresses and words match by substring, ignoring case.
 #[derive(Clone, Debug, Default)]
 pub struct Question {
-    /// Accepted from this time on, in milliseconds since the Unix epoch.
+    /// Matches mail accepted at or after this time, in milliseconds since the Unix epoch.
     pub since: Option<u64>,
-    /// Accepted before this time.
+    /// Matches mail accepted before this time.
     pub before: Option<u64>,
-    /// In the envelope, in From, or signed on.
+    /// Matches the envelope sender, the From address or the authenticated user.
     pub sender: String,
-    /// As given, or reached.
+    /// Matches a recipient before or after expansion.
     pub recipient: String,
-    /// One or the other.
+    /// Matches a sender or a recipient.
     pub person: String,
-    /// In the subject.
+    /// Matches the subject.
     pub subject: String,
-    /// Each of them in the text or the subject.
+    /// Words that must each occur in the body or the subject.
     pub words: String,
-    /// Only of this direction.
+    /// Matches mail in this direction.
     pub direction: Option<Direction>,
 }
 
-/// Some of what was found.
+/// A page of search results.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// The newest first.
+    /// The messages, newest first.
     pub messages: Vec<ArchivedMessage>,
-    /// Where the next page begins.
+    /// The cursor for the next page.
     pub next: Option<String>,
-    /// Records that are not what they were, so that nobody knows whether they match.
+    /// The number of damaged or altered records, which may or may not match.
     pub damaged: u32,
 }
 
@@ -75,7 +75,7 @@ impl Question {
         Ok(())
     }
 
-    /// For the audit log.
+    /// Describes the query for the audit log.
     pub(crate) fn in_words(&self) -> String {
         let texts = self.texts().into_iter().filter(|(_, text)| !text.is_empty());
         let mut parts: Vec<_> = texts.map(|(name, text)| format!("{name} {text:?}")).collect();
@@ -85,7 +85,7 @@ impl Question {
         if parts.is_empty() { "all mail".to_owned() } else { parts.join(", ") }
     }
 
-    /// Whether a volume can have such mail.
+    /// Returns whether a volume can contain matching mail.
     pub(crate) fn reaches(&self, volume: &Volume) -> bool {
         let (month, of) = (volume.id.month().0, |at| Month::of(Timestamp(at)).0);
         volume.messages > 0
@@ -94,11 +94,11 @@ impl Question {
     }
 }
 
-/// The search in one volume, from the newest record down.
+/// A search in one volume, from the newest record backwards.
 pub(crate) struct Finder<'a> {
     rows: Rows<'a>,
     words: Vec<String>,
-    /// Records up to this one are not in [`Self::rows`] yet.
+    /// The highest record number that has not been added to [`Self::rows`] yet.
     unread: Uid,
 }
 
@@ -114,7 +114,7 @@ impl<'a> Finder<'a> {
         Self { rows, words: words.collect(), unread: last.min(volume.last) }
     }
 
-    /// Some more, which may be none; `None` at the end.
+    /// Returns the next batch, which may be empty, or `None` at the end.
     pub(crate) async fn next(&mut self, limit: usize) -> Result<Option<Vec<Row>>> {
         while self.rows.numbers.is_empty() && self.unread > 0 {
             let left = if self.words.is_empty() { 0 } else { self.unread.saturating_sub(WINDOW) };
@@ -124,7 +124,8 @@ impl<'a> Finder<'a> {
         self.rows.next(limit as u32).await
     }
 
-    /// Those that have each word in their text or subject. The index knows texts, and records subjects: no message has to be read.
+    /// Returns the records whose body or subject contains every word. Bodies are in the full-text
+    /// index and subjects are in the records, so no message has to be read.
     async fn with_words(&self, mut numbers: UidSet) -> Result<UidSet> {
         let Rows { archive, volume, .. } = self.rows;
         for word in &self.words {
@@ -162,7 +163,8 @@ impl<'a> Finder<'a> {
     }
 }
 
-/// Where a search goes on: for the volumes of one month, the last record that is still to be looked at.
+/// The position at which a search resumes: for each volume of one month, the highest record that
+/// remains to be examined.
 type Place = BTreeMap<MailboxId, Uid>;
 
 fn parse_place(text: &str) -> Result<Place> {
@@ -179,7 +181,8 @@ impl Searcher {
         Sought { since, before, sender, recipient, person, subject, direction, domains }
     }
 
-    /// A page of what matches. It fails unless all stores answer: nobody is to take a part for the whole.
+    /// Returns a page of matches. The search fails unless all stores respond, so that a partial
+    /// result is never mistaken for a complete one.
     pub async fn search(
         &self,
         question: &Question,
@@ -197,7 +200,7 @@ impl Searcher {
         let mut page = Page::default();
         for month in volumes.chunk_by(|a, b| a.id.month() == b.id.month()).rev() {
             let begin = |volume: &Volume| {
-                // one that was begun since the first page is newer than that
+                // A volume that was created after the first page holds only newer mail.
                 let unknown = if Some(volume.id.month()) == newest { 0 } else { Uid::MAX };
                 let last = place.get(&volume.id).copied().unwrap_or(unknown);
                 Finder::new(&self.archive, (*volume, last), (question, &sought))
@@ -210,7 +213,7 @@ impl Searcher {
         Ok(page)
     }
 
-    /// A message with its envelope.
+    /// Reads a message with its envelope.
     pub async fn read(&self, id: &str) -> Result<(ArchivedMessage, Bytes)> {
         let (volume, number) = parse_id(id).ok_or(ArchiveError::NotFound)?;
         let (volume, sought) =
@@ -228,7 +231,7 @@ impl Searcher {
 }
 
 impl Archive {
-    /// The message that a record names.
+    /// Reads the message that a record refers to.
     pub(crate) async fn message(
         &self,
         volume: &Volume,
@@ -250,7 +253,8 @@ impl Archive {
     }
 }
 
-/// Adds the newest messages of these volumes until the page is full and one more is known.
+/// Adds the newest messages from these volumes until the page is full and one further match is
+/// known.
 async fn fill(page: &mut Page, finders: Vec<Finder<'_>>, limit: usize) -> Result<()> {
     let mut all: Vec<_> = finders.into_iter().map(|one| (one, VecDeque::<Row>::new())).collect();
     loop {

@@ -1,4 +1,4 @@
-//! Archived messages as people and programs are told of them.
+//! API types for archived messages.
 
 use mail_parser::{MessageParser, MimeHeaders};
 use posthouse_store::{Direction, MailboxId, Party, Record, Recorded, Uid};
@@ -9,55 +9,55 @@ use uuid::Uuid;
 
 use crate::rows::hex;
 
-/// Characters of a message's text that are shown.
+/// The maximum length of the body text that is shown.
 const TEXT: usize = 100_000;
 
 /// A message in the archive, with its envelope.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ArchivedMessage {
-    /// Its volume and its number there.
+    /// The message id, consisting of the volume and the record number.
     pub id: String,
-    /// When it was accepted, in milliseconds since the Unix epoch.
+    /// When the message was accepted, in milliseconds since the Unix epoch.
     pub at: u64,
-    /// Its id in the history of messages.
+    /// The id of the message in message tracking.
     pub delivery: String,
-    /// Of `in`, `out`, `internal` and `relayed`.
+    /// One or more of `in`, `out`, `internal` and `relayed`.
     pub directions: Vec<String>,
-    /// The sender of the envelope; empty for reports.
+    /// The envelope sender. It is empty for bounces and other delivery reports.
     pub sender: String,
-    /// The address in From.
+    /// The address in the From header.
     pub author: String,
-    /// The account that has sent it, then who was signed on if that is somebody else.
+    /// The sending account, followed by the signed-in user if that is a different account.
     pub signed_on: Vec<String>,
-    /// From where it came; none if this program has made it.
+    /// The address of the sending client. It is absent if the server generated the message.
     pub client: Option<String>,
-    /// The recipients of the envelope, hidden ones too.
+    /// The envelope recipients, including Bcc recipients.
     pub recipients: Vec<ArchivedRecipient>,
-    /// The beginning of its subject.
+    /// The subject, truncated if it is long.
     pub subject: String,
-    /// In bytes.
+    /// The size in bytes.
     pub size: u32,
-    /// BLAKE3 hash of the message, as it was taken when it was accepted.
+    /// The BLAKE3 hash of the message, computed when it was accepted.
     pub blake3: String,
 }
 
 /// A recipient of an archived message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ArchivedRecipient {
-    /// As it was given.
+    /// The address as given in the envelope.
     pub address: String,
-    /// Whom it led to.
+    /// The recipients that the address expanded to.
     pub reached: Vec<String>,
 }
 
-/// An archived message for reading.
+/// An archived message with its text.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct OpenedMessage {
-    /// Its envelope.
+    /// The envelope.
     pub envelope: ArchivedMessage,
-    /// The beginning of its text; HTML as plain text.
+    /// The body text, truncated if it is long. HTML is converted to plain text.
     pub text: String,
-    /// Names of its attachments.
+    /// The names of the attachments.
     pub attachments: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub(crate) const fn word(direction: Direction) -> &'static str {
     }
 }
 
-/// Such as `2026-12-24 18:00:00 UTC`, of milliseconds since the Unix epoch.
+/// Formats milliseconds since the Unix epoch, as in `2026-12-24 18:00:00 UTC`.
 pub fn time_in_words(at: u64) -> String {
     let form = format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
     let time = OffsetDateTime::from_unix_timestamp((at / 1000) as i64).ok();
@@ -87,7 +87,7 @@ pub(crate) fn parse_id(id: &str) -> Option<(MailboxId, Uid)> {
 }
 
 impl ArchivedMessage {
-    /// `None` if the record is of no message.
+    /// Returns `None` if the record does not describe a message.
     pub(crate) fn of(volume: MailboxId, record: &Record) -> Option<Self> {
         let Recorded::Mail { body, size, entry } = &record.what else { return None };
         let names = |all: &[Party]| all.iter().map(|one| one.address.clone()).collect();
@@ -116,7 +116,7 @@ impl ArchivedMessage {
 }
 
 impl OpenedMessage {
-    /// Takes time in proportion to the length of the message.
+    /// Parses the message, which takes time proportional to its size.
     pub fn of(envelope: ArchivedMessage, message: &[u8]) -> Self {
         let parsed = MessageParser::default().parse(message);
         let text = parsed.as_ref().and_then(|parsed| parsed.body_text(0)).unwrap_or_default();

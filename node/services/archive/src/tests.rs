@@ -1,4 +1,4 @@
-//! The archive over a real directory and two real stores.
+//! Tests the archive with a real directory and two real stores.
 
 mod exporting;
 mod filing;
@@ -27,11 +27,11 @@ use uuid::Uuid;
 use crate::{Archive, ArchivedMessage, Question, Right, Rules, Searcher};
 
 const DAY: u64 = 24 * 3600 * 1000;
-/// The 15th of January 2026.
+/// 15 January 2026.
 const START: u64 = 20_468 * DAY;
 const ONE: Uuid = Uuid::from_u128(1);
 const TWO: Uuid = Uuid::from_u128(2);
-/// Users of `one.test` in store 1, and one of `two.test` in store 2.
+/// Two users of `one.test` in store 1, and one user of `two.test` in store 2.
 const ANNA: AccountId = AccountId(Uuid::from_u128(0xa));
 const BOB: AccountId = AccountId(Uuid::from_u128(0xb));
 const CHEN: AccountId = AccountId(Uuid::from_u128(0xc));
@@ -93,14 +93,14 @@ fn text(subject: &str) -> String {
     format!("From: Somebody <writer@far.test>\r\nSubject: {subject}\r\n\r\nAbout {subject}.\r\n")
 }
 
-/// From outside, by somebody who is not signed on.
+/// Returns the provenance of mail from an unauthenticated external client.
 fn stranger(to: &[&str]) -> Provenance {
     let to = to.iter().map(|to| Addressed { address: (*to).to_owned(), reached: Vec::new() });
     Provenance { client: "192.0.2.7".parse().ok(), signed_on: Vec::new(), recipients: to.collect() }
 }
 
 impl Site {
-    /// Nothing is archived yet; Bob may search.
+    /// Creates a fixture with archiving disabled, in which Bob has the right to search.
     async fn off() -> Self {
         let (folder, env) = (tempfile::tempdir().unwrap(), Environment::real());
         let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
@@ -167,7 +167,7 @@ impl Site {
         u128::from(self.ids.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// A delivery into one mailbox.
+    /// Builds a request that delivers to one mailbox.
     fn delivery(&self, from: &str, to: AccountId, message: &str) -> Request {
         let Outgoing { delivery, envelope, message, .. } =
             Outgoing::new(0, from, &[], message.into());
@@ -181,7 +181,7 @@ impl Site {
         directory.address_of(&directory.account(id).unwrap()).unwrap()
     }
 
-    /// Mail from outside, so many milliseconds after [`START`].
+    /// Receives external mail `at` milliseconds after [`START`].
     async fn receive_at(&self, at: u64, (from, to): (&str, AccountId), message: &str) {
         let (id, at) = (RequestId(self.id()), Timestamp(START + at));
         let call = Call { id, at, request: self.delivery(from, to, message) };
@@ -201,7 +201,7 @@ impl Site {
         self.bob().search(&question, None, 200).await.unwrap().messages
     }
 
-    /// Of all mail, the oldest first.
+    /// Returns the subjects of all archived mail, oldest first.
     async fn subjects(&self) -> Vec<String> {
         self.find(Question::default()).await.into_iter().rev().map(|one| one.subject).collect()
     }
@@ -210,7 +210,7 @@ impl Site {
         self.stores.volumes().await.unwrap()
     }
 
-    /// What a check of all volumes finds.
+    /// Verifies all volumes and returns the problems found.
     async fn problems(&self) -> Vec<String> {
         let mut all = Vec::new();
         for volume in self.volumes().await {
@@ -233,7 +233,7 @@ impl Site {
         lines.into_iter().map(|line| line.text).collect()
     }
 
-    /// The database of a store, behind the back of the program.
+    /// Opens a store's database directly, bypassing the server.
     fn database(&self, store: u64) -> rusqlite::Connection {
         let file = self.folder.path().join(store.to_string()).join("store.db");
         rusqlite::Connection::open(file).unwrap()

@@ -1,7 +1,9 @@
-//! A backup with 1 % of changes against the full one: `backup_rate FOLDER [MESSAGES]`.
+//! Compares an incremental backup of 1% changes with a full backup:
+//! `backup_rate FOLDER [MESSAGES]`.
 //!
-//! 50,000 messages of 40 KB in 20 mailboxes, to a folder on the same disk. Then every mailbox gets 1 % more, and as many of its newest
-//! ones are flagged. FOLDER must be empty or missing. Prints one line of JSON.
+//! The benchmark backs up 50,000 messages of 40 KB in 20 mailboxes to a directory on the same disk.
+//! It then adds 1% more messages to each mailbox and flags the same number of its newest messages.
+//! FOLDER must be empty or absent. The result is printed as one line of JSON.
 
 use std::{path::Path, sync::Arc, time::Instant};
 

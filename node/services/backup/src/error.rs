@@ -1,59 +1,59 @@
-//! What can go wrong with a backup.
+//! Errors of backup and restore.
 
-/// Why a backup was not made or cannot be used.
+/// The reason why a backup could not be created or used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BackupError {
-    /// It does not begin like one.
+    /// The input does not start with a backup header.
     #[error("this is no backup of Posthouse")]
     Foreign,
-    /// The first piece cannot be decrypted.
+    /// The first chunk cannot be decrypted.
     #[error("the passphrase does not open this backup")]
     Passphrase,
-    /// A later piece cannot be decrypted, or makes no sense. The number is that of its first byte.
+    /// A later chunk cannot be decrypted or decoded. The value is the offset of its first byte.
     #[error("the backup is damaged at byte {0}: take another copy of it")]
     Damaged(u64),
-    /// The last piece is missing.
+    /// The final chunk is missing.
     #[error("the backup has no end: it was not written, or not copied, to its end")]
     CutOff,
-    /// A newer program made it.
+    /// A newer release created the backup.
     #[error("the backup was made by a newer program: restore it with that one")]
     Newer,
-    /// A store or the directory has no answer. Try again later.
+    /// A store or the directory is unavailable. The caller can retry later.
     #[error("{0}")]
     Unavailable(String),
     /// A file could not be read or written.
     #[error("storage failed: {0}")]
     Storage(String),
-    /// Nobody takes the bytes any more.
+    /// The receiver of the backup data has been dropped.
     #[error("nobody takes the backup any more")]
     Stopped,
-    /// The place of a plan fails.
+    /// The backup target returned an error.
     #[error(transparent)]
     Place(#[from] posthouse_remote_storage::Error),
-    /// This file of a repository is not there, or not as it was written.
+    /// The named repository file is missing or damaged.
     #[error("{0} is missing or damaged: try another restore point")]
     Lost(String),
-    /// There is no such plan, point or the like.
+    /// The plan, restore point or other object does not exist.
     #[error("there is no such {0}")]
     NoSuch(&'static str),
-    /// What was said for this field cannot be used.
+    /// The value of the named field is invalid.
     #[error("{1}")]
     Invalid(&'static str, String),
-    /// A place has no repository.
+    /// The backup target holds no repository.
     #[error("there are no backups at this place: check the path")]
     Empty,
-    /// The place of a plan has the repository of another one.
+    /// The backup target holds the repository of another plan.
     #[error("other backups lie at this place: give each plan a folder of its own")]
     Another,
-    /// The repository is written by another cluster: that of which this one was restored, or the other way.
+    /// Another cluster writes to the repository: either this cluster was restored from it, or it
+    /// was restored from this cluster.
     #[error("another cluster writes its backups to this place")]
     NotOurs,
-    /// Another node has begun a run of the same plan.
+    /// Another node has started a run of the same plan.
     #[error("another node has gone on with this backup")]
     Overtaken,
 }
 
-/// The result of anything here.
 pub type Result<T, E = BackupError> = std::result::Result<T, E>;
 
 impl BackupError {

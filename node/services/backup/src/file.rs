@@ -1,8 +1,11 @@
-//! Everything of a domain in one encrypted file, from which a blank node makes the domain anew.
+//! Single-file backups: a whole domain in one encrypted file, from which a blank node can rebuild
+//! the domain.
 //!
-//! A backup holds the directory as a file ([`posthouse_directory::Directory::copy_to`]) and each mailbox as its store shows it, wherever
-//! that is. It knows nothing of nodes and groups: whoever restores it begins a new cluster. See decision 18 for why.
-//! A restore point can be read as the same records, and so comes back the same way.
+//! A backup contains a copy of the directory database
+//! ([`posthouse_directory::Directory::backup_to`]) and each mailbox as exported by its store. It
+//! does not depend on nodes or Raft groups, and restoring it creates a new cluster (see decision
+//! 18). A restore point can be read as the same sequence of records, so it is restored in the same
+//! way.
 
 pub(crate) mod make;
 pub(crate) mod of_point;

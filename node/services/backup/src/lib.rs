@@ -1,7 +1,9 @@
-//! Backups, and getting things back from them.
+//! Backup and restore.
 //!
-//! [`Plans`] say where backups go and when; the [`Runner`] of the leading node makes them. Each plan has a [`Repository`] of restore
-//! points. [`file`] is the whole domain in one file, and the way onto a blank node. Decisions 18 and 27 say why.
+//! [`BackupPlans`] define backup targets and schedules, and the [`BackupRunner`] on the leader
+//! executes them. Each plan has a [`Repository`] of restore points. The [`file`] module writes the
+//! whole domain to a single file and restores it onto a blank node. Decisions 18 and 27 give the
+//! rationale.
 #![forbid(unsafe_code)]
 
 mod error;
@@ -41,7 +43,7 @@ pub mod stored {
     pub use crate::plans::Plan;
 }
 
-/// Work that is not for the threads that serve.
+/// Runs blocking work outside the async worker threads.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

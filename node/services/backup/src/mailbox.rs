@@ -1,4 +1,4 @@
-//! One mailbox as its store shows it, while it is used.
+//! Reads a mailbox from its store while the mailbox is in use.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -16,46 +16,48 @@ use posthouse_store::{
 
 use crate::BackupError;
 
-/// Bodies that are read at the same time.
+/// The number of bodies that are read concurrently.
 const READS: usize = 8;
-/// How often is looked whether a mailbox has rested since it was read: each look reads only what has changed.
+/// The maximum number of passes in which a mailbox must stop changing. Each pass reads only the
+/// changes since the previous one.
 const LOOKS: usize = 1000;
-/// A mailbox that is being moved, or whose store has no leader, is asked for again after this pause, for so long.
+/// The retry delay and timeout for a mailbox that is being moved or whose store has no leader.
 const PAUSE: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// What is in a mailbox at one moment, without bodies.
+/// A consistent snapshot of a mailbox, without bodies.
 pub(crate) struct Index {
     pub(crate) state: MailboxState,
-    /// `None`: the folder is as it was known.
+    /// The changes are `None` for a folder that is unchanged since the baseline.
     pub(crate) folders: Vec<(FolderState, Option<Changes>)>,
 }
 
-/// What a folder has besides its items.
+/// The object rows and properties of a folder.
 #[derive(Default)]
 pub(crate) struct Objects {
     pub(crate) rows: Vec<ObjectRow>,
     pub(crate) properties: Vec<Property>,
 }
 
-/// What has changed in a folder since it was known; all of it if it was not.
+/// The changes to a folder since the baseline, or its whole content if it has no baseline.
 #[derive(Default)]
 pub(crate) struct Changes {
-    /// Up to which modseq it was known.
+    /// The highest modseq of the baseline.
     pub(crate) since: Option<ModSeq>,
     /// New and changed items.
     pub(crate) items: BTreeMap<Uid, MovedItem>,
-    /// All that it has.
+    /// The UIDs of all items that the folder currently contains.
     pub(crate) there: UidSet,
     /// New and changed rows, and all properties.
     pub(crate) objects: Objects,
-    /// Its highest modseq and use when it was read last.
+    /// The folder's highest modseq and special use at the last read.
     seen: Option<(ModSeq, FolderUse)>,
     until: Position,
 }
 
 impl Changes {
-    /// Nothing yet. `known` counts if `now` has come of it.
+    /// Returns an empty change set. `known` is used as the baseline only if `now` is a later state
+    /// of the same folder.
     fn after(known: Option<&Folder>, now: &Folder) -> Self {
         let is_same = |known: &&Folder| {
             (known.uid_validity, known.purpose) == (now.uid_validity, now.purpose)
@@ -66,24 +68,24 @@ impl Changes {
         Self { until: changes.beginning(), ..changes }
     }
 
-    /// What lies behind this is new.
+    /// Returns the position after which items are new or changed.
     pub(crate) fn beginning(&self) -> Position {
         self.since.map_or(Position::default(), |modseq| Position { modseq, uid: Uid::MAX })
     }
 }
 
-/// Asks for one mailbox, in whichever store it is.
+/// Reads one mailbox from whichever store holds it.
 pub(crate) struct Source<'a> {
     stores: &'a Stores,
     env: &'a Environment,
     pub(crate) mailbox: MailboxId,
-    /// Where it is, if the directory does not know.
+    /// The store of a mailbox that the directory does not track.
     store: Option<GroupId>,
-    /// How often a store was asked.
+    /// The number of requests sent to stores.
     pub(crate) questions: AtomicU64,
 }
 
-/// The mailbox or the folder is not there.
+/// The mailbox or folder does not exist.
 struct Gone;
 
 type Asked<T> = Result<Result<T, Gone>, BackupError>;
@@ -102,7 +104,7 @@ impl<'a> Source<'a> {
         Self { stores, env, mailbox, store, questions: AtomicU64::new(0) }
     }
 
-    /// The store that is asked first.
+    /// Returns the store that is tried first.
     pub(crate) fn store(&self) -> GroupId {
         self.store.unwrap_or_else(|| self.stores.store_of(self.mailbox))
     }
@@ -146,7 +148,7 @@ impl<'a> Source<'a> {
         })
     }
 
-    /// Its numbers and folders; `None` if there is no such mailbox.
+    /// Returns the mailbox's counters and folders, or `None` if the mailbox does not exist.
     pub(crate) async fn outline(
         &self,
     ) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
@@ -157,8 +159,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// The mailbox as it was at one moment, as far as it differs from the folders that are `known`; `None` if there is none. Reads until
-    /// nothing has changed since the last look.
+    /// Returns a consistent snapshot of the changes relative to the `known` folders, or `None` if
+    /// the mailbox does not exist. Reading repeats until a pass finds no further changes.
     pub(crate) async fn index(
         &self,
         known: &HashMap<FolderId, Folder>,
@@ -198,7 +200,7 @@ impl<'a> Source<'a> {
         Err(unavailable("it changes all the time"))
     }
 
-    /// Brings what is known of a folder up to date.
+    /// Reads the items of a folder that changed since the last pass.
     async fn follow(&self, folder: FolderId, known: &mut Changes) -> Asked<()> {
         let mailbox = self.mailbox;
         loop {
@@ -226,10 +228,11 @@ impl<'a> Source<'a> {
         Ok(Ok(()))
     }
 
-    /// What a folder has besides its items. Removed objects are of use only to programs that will begin anew.
+    /// Reads the object rows and properties of a folder. Tombstones are skipped because clients
+    /// resynchronise after a restore.
     async fn read_objects(&self, folder: &Folder, known: &mut Changes) -> Asked<()> {
         let (mailbox, is_mail, folder) = (self.mailbox, folder.purpose.is_mail(), folder.id);
-        // folders of mail note since when their items are there
+        // The properties of mail folders record when their items entered the folder.
         if is_mail && self.stores.level() < Request::BIN_LEVEL {
             return Ok(Ok(()));
         }
@@ -255,7 +258,8 @@ impl<'a> Source<'a> {
         Ok(Ok(()))
     }
 
-    /// The next emails that a folder had in this state and still has. They are too large to be part of the [`Index`].
+    /// Returns the next batch of email records that the folder had in the given state and still
+    /// has. They are too large to be part of the [`MailboxSnapshot`].
     pub(crate) async fn emails(
         &self,
         folder: &Folder,
@@ -276,7 +280,8 @@ impl<'a> Source<'a> {
         Ok(Some(emails))
     }
 
-    /// The next rows of the trail of who moved and deleted. `until` notes where it ended at first: one that never rests holds nobody.
+    /// Returns the next rows of the mailbox audit log. `until` records the end of the log at the
+    /// first call, so a busy mailbox cannot prolong the backup indefinitely.
     pub(crate) async fn trail(
         &self,
         after: &mut u64,
@@ -296,7 +301,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Envelopes of some messages of a folder; those that have gone meanwhile, or cannot be read, are left out.
+    /// Returns the envelopes of the given messages, omitting those that were deleted or cannot be
+    /// read.
     pub(crate) async fn envelopes(
         &self,
         folder: FolderId,
@@ -307,13 +313,13 @@ impl<'a> Source<'a> {
         let Ok(Ok(Response::Items { items, .. })) = self.ask(request).await else {
             return HashMap::new();
         };
-        // a structure begins with its envelope
+        // A serialised structure starts with its envelope.
         let envelope = |item: Item| Some((item.uid, postcard::from_bytes(&item.structure?).ok()?));
         items.into_iter().filter_map(envelope).collect()
     }
 
-    /// Bodies; those of messages that somebody has removed meanwhile are left out. So are those that are damaged in the store: then
-    /// an error comes along.
+    /// Reads bodies, omitting those of deleted messages. Bodies that are damaged in the store are
+    /// also omitted, and an error is returned alongside the result.
     pub(crate) async fn bodies(
         &self,
         hashes: &HashSet<BodyHash>,

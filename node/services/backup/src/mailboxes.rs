@@ -1,4 +1,4 @@
-//! Which mailboxes there are: the one list for both kinds of backup.
+//! Lists the mailboxes to back up, for both single-file backups and restore points.
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, DomainId};
@@ -10,11 +10,12 @@ use crate::{BackupError, Holder, Parts, Whose};
 pub(crate) struct Listed {
     pub(crate) id: MailboxId,
     pub(crate) whose: Whose,
-    /// Where it is, if the directory does not know.
+    /// The store of a mailbox that the directory does not track.
     pub(crate) store: Option<GroupId>,
 }
 
-/// Those of users and rooms, kept ones, and the volumes of the archive; and why those are not among them, if so.
+/// Lists user, room and retained mailboxes, and archive volumes. If the volumes cannot be listed,
+/// the error is returned with the other mailboxes.
 pub(crate) async fn all(parts: &Parts) -> (Vec<Listed>, Option<BackupError>) {
     let (directory, domains) = (&parts.directory, parts.directory.domains());
     let domain = |id: Option<DomainId>| {
@@ -39,7 +40,7 @@ pub(crate) async fn all(parts: &Parts) -> (Vec<Listed>, Option<BackupError>) {
         let whose = Whose { holder: Holder::Kept, address, name: kept.display_name, domain };
         all.push(Listed { id: MailboxId(id.0), whose, store: None });
     }
-    // somebody who was removed between the two looks
+    // A user who was removed between the two listings appears twice.
     let mut seen = std::collections::HashSet::new();
     all.retain(|one| seen.insert(one.id));
     let volumes = match parts.stores.volumes().await {

@@ -1,21 +1,21 @@
-//! What is backed up.
+//! The node components that a backup reads.
 
 use posthouse_auth::Authenticator;
 use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
 use posthouse_store::Stores;
 
-/// What a set-up node consists of.
+/// The components of a node that has been set up.
 #[derive(Clone)]
 pub struct Parts {
-    /// Who is in the domain.
+    /// The domain's accounts and settings.
     pub directory: Directory,
-    /// How they prove it.
+    /// Authentication and the secret vault.
     pub auth: Authenticator,
-    /// What is kept.
+    /// The mail stores.
     pub stores: Stores,
-    /// What was handed in.
+    /// The clock and other injected dependencies.
     pub env: Environment,
-    /// Number of this node.
+    /// The id of this node.
     pub node: u64,
 }

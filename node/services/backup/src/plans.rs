@@ -1,4 +1,4 @@
-//! Plans: documents of the directory, so every node knows them.
+//! Backup plans, stored as directory documents so that every node has them.
 
 mod state;
 
@@ -21,42 +21,43 @@ use crate::{
     repository::keys::{Key, Wrapped},
 };
 
-/// Agreed level from which on there are plans.
+/// The cluster level that backup plans require.
 const LEVEL: u32 = 12;
-/// Most plans.
 const MOST: usize = 16;
-/// What the vault seals here.
+/// The vault contexts of the repository key and the target's secret.
 const KEY: &str = "backup key";
 const SECRET: &str = "backup place";
 
-/// A plan as the directory has it.
+/// A backup plan as stored in the directory.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Plan {
     pub(crate) id: Uuid,
     pub(crate) name: String,
     pub(crate) location: Location,
-    /// For the place; sealed.
+    /// The target's password or secret key, encrypted by the vault.
     secret: Vec<u8>,
-    /// Of the repository; sealed.
+    /// The repository key, encrypted by the vault.
     key: Vec<u8>,
-    /// The same under the passphrase, to be put back if the place loses it.
+    /// The repository key wrapped with the passphrase, so that it can be rewritten if the target
+    /// loses it.
     pub(crate) wrapped: Wrapped,
     pub(crate) timetable: Timetable,
     pub(crate) retention: Retention,
     pub(crate) rehearsal_days: u32,
     pub(crate) paused: bool,
-    /// When it was made, or went on after a pause: no run before that was missed.
+    /// The time at which the plan was created or resumed. No earlier run counts as missed.
     pub(crate) since: Timestamp,
-    /// When it got its place.
+    /// The time at which the plan got its current target.
     pub(crate) placed: Timestamp,
 }
 
-/// Opens the place at a location with its secret.
+/// Opens the backup target at a location, given its secret.
 pub(crate) type Opener = Arc<dyn Fn(&Location, &str) -> Result<Arc<dyn Place>> + Send + Sync>;
-/// A repository, with the location and the sealed secret that it was opened by.
+/// A repository with the location and the encrypted secret that were used to open it.
 type Opened = (Location, Vec<u8>, Repository);
 
-/// The plans of the cluster. Cheap to clone; keep it, for it keeps their repositories open.
+/// The cluster's backup plans. The value is cheap to clone and should be reused, because it caches
+/// open repositories.
 #[derive(Clone)]
 pub struct Plans {
     pub(crate) directory: Directory,
@@ -72,7 +73,7 @@ fn invalid(field: &'static str, problem: Option<impl Into<String>>) -> Result<()
 }
 
 impl Plans {
-    /// Times are by the zone of this machine.
+    /// Creates the service. Schedules use this machine's time zone.
     pub fn new(directory: Directory, auth: Authenticator, env: Environment) -> Self {
         let opener: Opener = Arc::new(|location, secret| Ok(location.open(secret)?));
         Self { directory, auth, env, zone: TimeZone::system(), opener, open: Arc::default() }
@@ -92,12 +93,11 @@ impl Plans {
         text.and_then(|text| serde_json::from_str(&text).ok()).ok_or(BackupError::NoSuch("plan"))
     }
 
-    /// All plans, by name.
+    /// Returns all plans, sorted by name.
     pub fn list(&self) -> Vec<PlanView> {
         self.all().into_iter().map(|plan| self.view_of(plan)).collect()
     }
 
-    /// One of them.
     pub fn view(&self, id: Uuid) -> Result<PlanView> {
         self.plan(id).map(|plan| self.view_of(plan))
     }
@@ -117,7 +117,7 @@ impl Plans {
         (self.opener)(location, &String::from_utf8_lossy(&self.unseal(SECRET, secret)?))
     }
 
-    /// The restore points of a plan. Nothing is asked of its place yet.
+    /// Returns the repository of a plan without contacting its target.
     pub fn repository(&self, plan: Uuid) -> Result<Repository> {
         let plan = self.plan(plan)?;
         if let Some((location, secret, repository)) = self.open.lock().get(&plan.id)
@@ -154,7 +154,8 @@ impl Plans {
         invalid("passphrase", input.passphrase.as_ref().and_then(|text| passphrase_problem(text)))
     }
 
-    /// Makes a plan (`None`) or changes one. A place that is new to it is tried first, and gets the key.
+    /// Creates a plan if `id` is `None`, or updates one. A new target is tested first, and the
+    /// wrapped key is written to it.
     pub async fn save(&self, actor: Actor, id: Option<Uuid>, input: PlanInput) -> Result<PlanView> {
         let before = id.map(|id| self.plan(id)).transpose()?;
         let (id, now) = (id.unwrap_or_else(Uuid::new_v4), self.env.clock.now());
@@ -168,7 +169,7 @@ impl Plans {
         let secret = match (&input.secret, same) {
             (Some(secret), _) => self.auth.seal(SECRET, secret.as_bytes()),
             (None, Some(same)) => same.secret.clone(),
-            // the secret of one server is never shown to another
+            // The secret for one server is never sent to another.
             (None, None) if location.needs_secret() => {
                 return Err(BackupError::Invalid(
                     "secret",
@@ -179,7 +180,7 @@ impl Plans {
         };
         let passphrase = input.passphrase.as_ref().map(|text| text.as_str());
         let (key, wrapped) = match same.filter(|_| input.secret.is_none() && passphrase.is_none()) {
-            // also while the place is away
+            // This path does not contact the target, so it works while the target is unavailable.
             Some(same) => (same.key.clone(), same.wrapped.clone()),
             None => {
                 self.settle(self.place(&location, &secret)?, before.as_ref(), passphrase).await?
@@ -212,7 +213,8 @@ impl Plans {
         Ok(self.view_of(plan))
     }
 
-    /// Sees to it that the place has the plan's key under its passphrase. Returns the key, sealed and wrapped.
+    /// Ensures that the target holds the plan's key, wrapped with the passphrase. Returns the key
+    /// in vault-encrypted and in wrapped form.
     async fn settle(
         &self,
         place: Arc<dyn Place>,
@@ -242,7 +244,7 @@ impl Plans {
         };
         match repository.is_of(self.cluster()).await {
             Ok(()) => drop(repository.keep_key(&wrapped).await?),
-            // it can be read
+            // Another cluster's repository can still be read.
             Err(BackupError::NotOurs) => {}
             Err(error) => return Err(error),
         }
@@ -263,7 +265,7 @@ impl Plans {
         self.directory.change(actor, Change::All(all)).await.map_err(BackupError::unavailable)
     }
 
-    /// Removes a plan, and ends what it is doing. Its backups stay where they are.
+    /// Removes a plan and stops its running job. The backups stay on the target.
     pub async fn remove(&self, actor: Actor, id: Uuid) -> Result<()> {
         let key = self.plan(id)?.id.as_bytes().to_vec();
         let mut all = self.forgetting(id);
@@ -271,7 +273,7 @@ impl Plans {
         self.change(actor, all).await
     }
 
-    /// Asks for a job now, or after the one that runs.
+    /// Requests a job, which starts immediately or after the running job.
     pub async fn ask(&self, actor: Actor, id: Uuid, job: Job) -> Result<PlanView> {
         let what = if job == Job::Backup { "backup" } else { "rehearsal" };
         let text = format!("asked for a {what} by the plan {:?}", self.plan(id)?.name);
@@ -279,10 +281,12 @@ impl Plans {
         self.view(id)
     }
 
-    /// From now on this cluster writes to the place, and the one that did only reads. Asks for a backup.
+    /// Makes this cluster the repository's writer and requests a backup. The previous writer can
+    /// only read afterwards.
     pub async fn take_over(&self, actor: Actor, id: Uuid) -> Result<PlanView> {
         let (mut plan, repository) = (self.plan(id)?, self.repository(id)?);
-        // the passphrase may have been changed after the point that this cluster came of
+        // The passphrase may have changed after the restore point from which this cluster was
+        // restored.
         plan.wrapped = repository.newest_key(&plan.wrapped).await?;
         plan.placed = self.env.clock.now();
         repository.take_turn(self.cluster(), true).await?;

@@ -1,5 +1,6 @@
-//! A rehearsal: the newest point is restored as it would be onto a blank node, but into a scratch store and a slice at a time, and
-//! compared with its lists. Then all is read that older points have besides.
+//! Restore tests. The newest restore point is restored in batches into a scratch store, as it would
+//! be onto a blank node, and compared with its manifests. The data that only older restore points
+//! refer to is then read and verified.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -24,17 +25,17 @@ use crate::{
     views::note,
 };
 
-/// Bytes of messages that are in the scratch store together; a piece of a folder is not cut.
+/// The maximum size of the messages in the scratch store at one time. A folder segment is never
+/// split.
 pub(crate) const SLICE: u64 = 512 << 20;
 
-/// See the module.
 pub(crate) struct Rehearsal<'a> {
     pub(crate) env: &'a Environment,
-    /// Nothing has been read of it yet.
+    /// A repository handle with empty caches.
     pub(crate) repository: Repository,
-    /// Does not exist before and afterwards.
+    /// The scratch directory, which exists only during the test.
     pub(crate) scratch: &'a Path,
-    /// See [`SLICE`].
+    /// See [`BATCH_BYTES`].
     pub(crate) slice: u64,
     /// Whether this cluster may write to the repository.
     pub(crate) is_ours: bool,
@@ -42,7 +43,7 @@ pub(crate) struct Rehearsal<'a> {
     pub(crate) report: &'a mut RehearsalReport,
 }
 
-/// A node with a store that nobody sees. It is stopped also if the rehearsal is dropped.
+/// A private node with a scratch store. It is shut down even if the restore test is dropped.
 struct Scratch(Option<Node>);
 
 impl Drop for Scratch {
@@ -53,7 +54,7 @@ impl Drop for Scratch {
     }
 }
 
-/// Removes a folder, if it is there.
+/// Removes a directory if it exists.
 pub(crate) async fn clear(folder: &Path) -> Result<()> {
     match tokio::fs::remove_dir_all(folder).await {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
@@ -114,7 +115,7 @@ impl Rehearsal<'_> {
         note(&mut self.report.differences, &format!("{}: {what}", mailbox.whose.shown()));
     }
 
-    /// Makes the directory of a new cluster, which reads all accounts.
+    /// Builds the directory of a new cluster from the restore point, which reads every account.
     async fn directory(&mut self, point: &Arc<Point>) -> Result<()> {
         tokio::fs::create_dir_all(self.scratch).await?;
         let records = Unfolding::some(self.repository.clone(), point.clone(), true, Vec::new());
@@ -183,7 +184,8 @@ impl Rehearsal<'_> {
             .iter()
             .flat_map(|one| one.1.iter().flat_map(|list| &list.folders))
             .flat_map(|one| &one.pieces);
-        // in the log and in the store; and mail must still find room
+        // The data is written to both the Raft log and the store, and space must remain for
+        // incoming mail.
         let wanted = 3 * pieces.map(|piece| piece.bytes).sum::<u64>() + 4 * Store::RESERVE;
         if self.env.disk.free_space(self.scratch)? < wanted {
             let text = format!("a rehearsal needs {} MB free in the data folder", wanted >> 20);

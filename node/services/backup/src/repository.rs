@@ -1,12 +1,13 @@
-//! A repository: the restore points of one plan, as files that are written once, encrypted and authenticated.
+//! A repository holds the restore points of one plan as write-once, encrypted and authenticated
+//! files.
 //!
 //! ```text
-//! keys/     the key, wrapped by the passphrase; twice
-//! points/   one for each run, written last: its mailboxes, and the parts of the directory; twice
-//! lists/    packs with the folders of mailboxes, the items of folders in pieces, and those parts; twice
-//! bodies/   packs with messages, events and contacts
-//! turns/    who may write
-//! damaged/  packs that the next run has to mend
+//! keys/     the key, wrapped with the passphrase; two copies
+//! points/   one per run, written last: its mailboxes and directory chunks; two copies
+//! lists/    packs of mailbox manifests, segment manifests and directory chunks; two copies
+//! bodies/   packs of messages, events and contacts
+//! turns/    fencing tokens
+//! damaged/  markers for packs that the next run must repair
 //! ```
 
 mod door;
@@ -30,12 +31,14 @@ pub(crate) use self::{door::Turn, points::Head};
 use self::{keys::Key, pack::PackId};
 use crate::{BackupError, Result};
 
-/// Folder of the names of packs that have to be mended.
+/// The folder of markers for packs that need repair.
 const DAMAGED: &str = "damaged";
 
-/// The restore points at one place. Cheap to clone; keep it, for it remembers where things lie.
+/// The restore points on one backup target. The value is cheap to clone and should be reused,
+/// because it caches listings and pack indexes.
 ///
-/// What is missing or damaged is [`BackupError::Lost`]; a place that does not answer is [`BackupError::Place`].
+/// Missing or damaged data is reported as [`BackupError::MissingOrDamaged`], and an unavailable
+/// target as [`BackupError::Target`].
 #[derive(Clone)]
 pub struct Repository {
     inner: Arc<Inner>,
@@ -54,7 +57,7 @@ impl Repository {
         Self { inner: Arc::new(Inner { place, key, memory, points }) }
     }
 
-    /// The same one, of which nothing has been read yet.
+    /// Returns a handle to the same repository with empty caches.
     pub(crate) fn afresh(&self) -> Self {
         Self::new(self.inner.place.clone(), self.inner.key.clone())
     }
@@ -63,17 +66,17 @@ impl Repository {
         &self.inner.key
     }
 
-    /// The folders, calendars and address books of a mailbox.
+    /// Returns the folders, calendars and address books of a mailbox.
     pub async fn folders(&self, mailbox: &SavedMailbox) -> Result<Vec<SavedFolder>> {
         Ok(self.read_list::<point::MailboxList>(mailbox.list).await?.folders)
     }
 
-    /// Some items of a folder, in ascending order of uids.
+    /// Returns the items of a folder segment in ascending UID order.
     pub async fn items(&self, piece: &Piece) -> Result<Vec<SavedItem>> {
         self.read_list(piece.list).await
     }
 
-    /// The bytes of an item, compared with its hash. For many, [`Self::bodies`] is quicker.
+    /// Reads the body of an item and verifies its hash. [`Self::bodies`] is faster for many bodies.
     pub async fn body(&self, address: Address) -> Result<Bytes> {
         let found = self.bodies(&[address]).await?.remove(&address);
         found.ok_or_else(|| BackupError::Lost(address.pack.shown()))
@@ -83,7 +86,7 @@ impl Repository {
         point::decode(&self.body(address).await?)
     }
 
-    /// Leaves word of damage that reading has met, so that the next run mends it.
+    /// Writes markers for the damage found while reading, so that the next run repairs it.
     pub async fn report_damage(&self) -> Result<()> {
         for pack in self.damage() {
             self.mark(pack).await?;
@@ -92,7 +95,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Packs in which reading has met damage.
+    /// Returns the packs in which reads have found damage.
     pub(crate) fn damage(&self) -> BTreeSet<PackId> {
         self.inner.memory.lock().damaged.clone()
     }
@@ -114,7 +117,7 @@ impl Repository {
         list(&*self.inner.place, folder).await
     }
 
-    /// Writes a file and reads it back.
+    /// Writes a file and verifies it by reading it back.
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
         let place = &self.inner.place;
         place.put(path, content.clone()).await?;
@@ -125,7 +128,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Whether a whole file can be fetched, whatever is in it.
+    /// Returns whether a whole file can be read, regardless of its content.
     pub(crate) async fn gives(&self, path: &str, size: u64) -> bool {
         self.inner.place.read_range(path, 0, size).await.is_ok()
     }
@@ -135,7 +138,8 @@ impl Repository {
     }
 }
 
-/// Reads any bytes as what anybody can put at a place: names, a wrapped key, the table of a pack. None passes for ours.
+/// Parses arbitrary bytes as each kind of untrusted input on a target (file names, a wrapped key
+/// and a pack index) and asserts that none is accepted as authentic.
 #[doc(hidden)]
 pub fn fuzz(data: &[u8]) {
     let (key, text) = (Key::random(), String::from_utf8_lossy(data));
@@ -149,7 +153,7 @@ pub fn fuzz(data: &[u8]) {
     assert!(key.of_file(name).is_ok_and(|key| pack::table(&key, data).is_none()));
 }
 
-/// A folder that is not there is empty.
+/// Lists a folder, treating a missing folder as empty.
 async fn list(place: &dyn Place, folder: &str) -> Result<Vec<Entry>> {
     match place.list(folder).await {
         Err(error) if error.fault == Fault::NotFound => Ok(Vec::new()),

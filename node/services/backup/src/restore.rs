@@ -1,7 +1,9 @@
-//! Parts of a restore point into the running cluster: a message, a folder, a calendar, a mailbox, the mailboxes of a domain.
+//! Granular restore into the running cluster: a message, a folder, a calendar, a mailbox, or all
+//! mailboxes of a domain.
 //!
-//! A restore is a job in the directory. It is made as a preview, and changes something only when somebody starts it. The leader of the
-//! domain group does both ([`run`]) by comparing the point with what is there, so that any other node can go on with it.
+//! A restore is a job stored in the directory. It begins as a preview and changes nothing until an
+//! administrator starts it. The leader of the domain group performs both phases ([`run`]) by
+//! comparing the restore point with the current data, so any other node can resume the job.
 
 pub mod browse;
 mod compare;
@@ -33,21 +35,21 @@ pub use self::{
 };
 use crate::{BackupError, Plans, Result};
 
-/// Restores that may wait or run at the same time.
+/// The maximum number of restores that may be queued or running.
 const MAX_OPEN: usize = 50;
-/// Most messages that are named one by one.
+/// The maximum number of individually selected items in a request.
 const MAX_ITEMS: usize = 1000;
 
-/// Why work does not go on.
+/// The reason why a restore cannot proceed.
 #[derive(Debug)]
 enum Halt {
-    /// Somebody has cancelled it, or another node leads.
+    /// The job was cancelled, or this node lost the leadership.
     Leave,
-    /// Not now.
+    /// A temporary failure, which is retried.
     Later(String),
-    /// Not with this folder.
+    /// The current folder cannot be restored.
     Folder(String),
-    /// Not with this mailbox.
+    /// The current mailbox cannot be restored.
     Mailbox(String),
 }
 
@@ -74,7 +76,7 @@ fn invalid(field: &'static str, text: impl Into<String>) -> BackupError {
     BackupError::Invalid(field, text.into())
 }
 
-/// The restores of the cluster, from any node.
+/// Manages the cluster's restore jobs from any node.
 #[derive(Clone)]
 pub struct Restores {
     directory: Directory,
@@ -83,7 +85,7 @@ pub struct Restores {
 }
 
 impl Restores {
-    /// Costs nothing.
+    /// Creates the service without performing any I/O.
     pub fn new(directory: Directory, stores: Stores, plans: Plans) -> Self {
         Self { directory, stores, plans }
     }
@@ -96,7 +98,8 @@ impl Restores {
         self.jobs().job(id).ok_or(BackupError::NoSuch("restore"))
     }
 
-    /// Those of the last 30 days, the newest first; without the lines of their previews.
+    /// Returns the restores of the last 30 days, newest first, without the per-folder lines of
+    /// their previews.
     pub fn list(&self) -> Vec<RestoreView> {
         let mut all: Vec<_> = self.jobs().all().iter().map(|job| self.jobs().view(job)).collect();
         all.iter_mut().filter_map(|one| one.preview.as_mut()).for_each(|one| one.lines.clear());
@@ -104,12 +107,11 @@ impl Restores {
         all
     }
 
-    /// One of them.
     pub fn get(&self, id: Uuid) -> Result<RestoreView> {
         Ok(self.jobs().view(&self.job(id)?))
     }
 
-    /// Has a preview made. No mailbox changes.
+    /// Creates a restore job and queues its preview. No mailbox is changed.
     pub async fn prepare(&self, by: Actor, order: Order) -> Result<RestoreView> {
         check(&order)?;
         let jobs = self.jobs();
@@ -139,13 +141,14 @@ impl Restores {
         self.get(id)
     }
 
-    /// Does what the preview has shown. What has come or changed in a mailbox since the preview is left alone.
+    /// Starts a previewed restore. Items that were added or changed since the preview are left
+    /// alone.
     pub async fn start(&self, by: Actor, id: Uuid) -> Result<RestoreView> {
         let job = self.job(id)?;
         let view = self.jobs().view(&job);
         match view.state {
             State::Ready => {}
-            // the answer was lost, or two have asked
+            // The response was lost, or two clients sent the request.
             State::Running | State::Done | State::Incomplete => return Ok(view),
             State::Previewing => {
                 return Err(invalid("id", "the preview is not ready: wait for it"));
@@ -167,7 +170,7 @@ impl Restores {
         self.get(id)
     }
 
-    /// Stops it. What it has brought back stays.
+    /// Cancels a restore. Items that have already been restored are kept.
     pub async fn cancel(&self, by: Actor, id: Uuid) -> Result<RestoreView> {
         let job = self.job(id)?;
         let state = self.jobs().state(id);
@@ -178,7 +181,8 @@ impl Restores {
         self.get(id)
     }
 
-    /// What a restore would do now in the folder of one [`Line`] of its preview, item by item.
+    /// Lists the item-level changes that a restore would now make in the folder of one
+    /// [`PreviewLine`].
     pub async fn changes(
         &self,
         by: Actor,
@@ -225,14 +229,14 @@ impl Restores {
     }
 }
 
-/// The points of a plan that a preview or a restore is reading.
+/// Returns the restore points of a plan that a preview or restore is reading.
 pub(crate) fn points_in_use(directory: &Directory, plan: Uuid) -> Vec<u64> {
     let jobs = Jobs(directory);
     let open = jobs.all().into_iter().filter(|job| job.order.plan == plan && jobs.is_open(job.id));
     open.map(|job| job.order.point).collect()
 }
 
-/// What is wrong with an order whatever the point has.
+/// Performs the checks on a request that do not depend on the restore point.
 fn check(order: &Order) -> Result<()> {
     let need = |holds: bool, field, text: &str| holds.then_some(()).ok_or(invalid(field, text));
     let Order { domain, mailbox, folder, items, to, under, .. } = order;

@@ -1,4 +1,4 @@
-//! Which restore points stay.
+//! The retention policy for restore points.
 
 use std::collections::BTreeSet;
 
@@ -9,15 +9,16 @@ use utoipa::ToSchema;
 
 use crate::timetable::local;
 
-/// Which restore points stay. Only days, weeks and months that have one count: while no backups are made, none goes.
+/// Which restore points are kept. Only days, weeks and months that have a restore point are
+/// counted, so none expires while no backups are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRetention)]
 pub struct Retention {
-    /// All of so many days.
+    /// Keep all restore points for this many days.
     pub days: u32,
-    /// The last one of each of so many weeks.
+    /// Keep the last restore point of each week for this many weeks.
     pub weeks: u32,
-    /// The last one of each of so many months.
+    /// Keep the last restore point of each month for this many months.
     pub months: u32,
 }
 
@@ -28,14 +29,15 @@ impl Default for Retention {
 }
 
 impl Retention {
-    /// What is wrong with it, if anything.
+    /// Returns the validation error, if any.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         (self.days > 366 || self.weeks > 260 || self.months > 240)
             .then_some("at most 366 days, 260 weeks and 240 months are kept")
     }
 
-    /// Of points (number, time, whether complete; the oldest first) those that stay. The last complete one always does. One that lacks
-    /// something displaces no other, and goes when the days have passed it, or so many more that lack something.
+    /// Returns the restore points to keep, given (id, time, complete) in ascending order. The last
+    /// complete one is always kept. An incomplete one never displaces a complete one, and expires
+    /// once newer restore points, complete or not, fill the daily allowance.
     pub(crate) fn kept(&self, points: &[(u64, Timestamp, bool)], zone: &TimeZone) -> BTreeSet<u64> {
         let mut kept = BTreeSet::new();
         let (mut days, mut poor_days) = (BTreeSet::new(), BTreeSet::new());
@@ -65,7 +67,8 @@ impl Retention {
 mod tests {
     use super::*;
 
-    /// Points of these days after Monday, 5 January 2026; those that stay.
+    /// Returns which restore points are kept, given their offsets in days from Monday, 5
+    /// January 2026.
     fn kept(retention: Retention, days: impl Iterator<Item = (u64, bool)>) -> Vec<u64> {
         let point = |(day, good)| (day, Timestamp(1_767_574_800_000 + day * 86_400_000), good);
         retention.kept(&days.map(point).collect::<Vec<_>>(), &TimeZone::UTC).into_iter().collect()
@@ -74,7 +77,7 @@ mod tests {
     #[test]
     fn days_weeks_and_months_stay_and_always_the_last_good_one() {
         let some = Retention { days: 2, weeks: 3, months: 3 };
-        // 31 January, 28 February, two Sundays, two days
+        // The result is 31 January, 28 February, two Sundays and the last two days.
         assert_eq!(kept(some, (0..=73).map(|day| (day, true))), [26, 54, 62, 69, 72, 73]);
         assert_eq!(
             kept(some, [(0, true), (400, true)].into_iter()),

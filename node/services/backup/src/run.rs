@@ -1,4 +1,5 @@
-//! One run of a plan: mend what is hurt, save what is new, check, write the point, make room.
+//! One backup run: repairs damaged packs, saves new data, verifies the packs, writes the restore
+//! point and prunes.
 
 mod known;
 pub(crate) mod label;
@@ -30,27 +31,28 @@ use crate::{
     views::note,
 };
 
-/// Bytes with which a pack is full: large enough for 1 TB to be 65,000 files, small enough to be sent again.
+/// The target size of a pack: large enough that 1 TB takes 65,000 files, and small enough to upload
+/// again after a failure.
 pub(crate) const PACK: usize = 16 << 20;
-/// Bytes of the directory in one part: pages that do not change are not sent again.
+/// The size of a directory chunk. Chunks whose database pages are unchanged are not uploaded again.
 const PART: u64 = 64 << 10;
 
-/// What a run is to do.
+/// The parameters of a backup run.
 pub(crate) struct Order<'a> {
     pub(crate) parts: &'a Parts,
     pub(crate) plan: Uuid,
     pub(crate) start: Start,
-    /// The key as it is to lie at the target.
+    /// The wrapped key that the target should hold.
     pub(crate) wrapped: &'a Wrapped,
-    /// For what this node keeps about the repository.
+    /// The local directory for this node's cache of the repository.
     pub(crate) folder: &'a Path,
     pub(crate) retention: Retention,
     pub(crate) zone: &'a TimeZone,
-    /// The newest point that the cluster knows of.
+    /// The newest restore point that the cluster knows of.
     pub(crate) last_point: Option<u64>,
-    /// Whether all lists may be read, to free what single messages take.
+    /// Whether the run may read all manifests to reclaim the space of individual messages.
     pub(crate) may_thin: bool,
-    /// See [`PACK`].
+    /// See [`PACK_SIZE`].
     pub(crate) pack: usize,
     pub(crate) progress: &'a Mutex<Progress>,
 }
@@ -60,15 +62,16 @@ struct Run<'a> {
     repository: &'a Repository,
     turn: Turn,
     packer: Packer,
-    /// Packs that may lack something.
+    /// The packs that may be missing blobs.
     hurt: BTreeSet<PackId>,
     report: &'a mut RunReport,
     has_thinned: bool,
-    /// A point that should be there could not be read.
+    /// Whether an expected restore point could not be read.
     misses_points: bool,
 }
 
-/// Makes a restore point. `report` says how far it came, also after an error. Returns whether packs were thinned out.
+/// Creates a restore point and returns whether packs were compacted. `report` records the progress
+/// even if the run fails.
 pub(crate) async fn run(
     repository: &Repository,
     order: &Order<'_>,
@@ -78,7 +81,8 @@ pub(crate) async fn run(
     order.progress.lock().step = "looking at the place".into();
     let wrapped = repository.newest_key(order.wrapped).await?;
     repository.is_of(cluster).await?;
-    // before anything is written: a shorter retention is the way out of a full target. What cannot be removed is told afterwards.
+    // Expiry runs before anything is written, so that a shorter retention frees a full target.
+    // Failures to delete are reported by the pruning after the backup.
     match make_room(repository, order).await {
         Ok(removed) => report.removed = removed,
         Err(error) => tracing::debug!(target: "debug", %error, "no room is made before a backup"),
@@ -111,7 +115,8 @@ pub(crate) async fn run(
     made.map(|()| run.has_thinned)
 }
 
-/// Removes points whose time is over, and packs that only they had; not what a run that was cut off has brought.
+/// Removes expired restore points and the packs that only they refer to. Packs uploaded by an
+/// interrupted run are kept.
 async fn make_room(repository: &Repository, order: &Order<'_>) -> Result<u64> {
     let heads = Census::take(repository, order, order.last_point).await?.heads;
     let (heads, removed, theirs) = prune::expire(repository, order, heads).await?;
@@ -138,7 +143,8 @@ impl Run<'_> {
         self.order.progress.lock().bytes += bytes;
     }
 
-    /// Only as long as nobody else may count on the file.
+    /// Removes a file if this run still holds the fencing token, since another run might otherwise
+    /// depend on the file.
     async fn remove(&mut self, path: &str) -> Result<()> {
         self.repository.check_turn(self.turn).await?;
         self.repository.remove(path).await
@@ -153,7 +159,7 @@ impl Run<'_> {
         let inventory = self.survey(&prune::needed(&heads), &by_last).await?;
         self.step("saving");
         let directory = self.directory().await?;
-        // the numbers of another cluster's mailboxes say nothing about ours
+        // The modseqs of another cluster's mailboxes are not comparable with those of this cluster.
         let mailboxes =
             self.mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
         self.packer.flush().await?;
@@ -171,7 +177,8 @@ impl Run<'_> {
         };
         let all = heads.iter().map(|one| &one.info).chain([&info]);
         let mut earlier: Vec<_> = all.map(|one| (one.id, one.at, one.complete)).collect();
-        // those that go now are not missed if more are to be kept later
+        // Points that expire now are omitted, so that they are not reported as missing if the
+        // retention is extended later.
         let kept = self.order.retention.kept(&earlier, self.order.zone);
         earlier.retain(|one| one.0 != info.id && kept.contains(&one.0));
         let start = self.order.start.clone();
@@ -182,14 +189,15 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Whether all that the point relies on is there, and all files that were counted on still are.
+    /// Verifies that all packs of the restore point exist, and that no file that the run relied on
+    /// has disappeared.
     async fn check(&mut self, point: &Point, before: &Inventory) -> Result<()> {
         let now = self.repository.inventory().await?;
         self.repository.check_turn(self.turn).await?;
         for pack in point.packs() {
             let has_all = before.of(pack).iter().all(|file| now.of(pack).contains(file));
             let is_whole = has_all && !now.of(pack).is_empty() && !now.misshapen.contains(&pack);
-            // a mailbox that could not be read was not mended either
+            // The packs of a mailbox that could not be read were not repaired either.
             let is_excused = !point.info.complete && self.hurt.contains(&pack);
             if !is_whole && !is_excused {
                 self.repository.note_damage(pack);
@@ -203,7 +211,7 @@ impl Run<'_> {
     async fn finish(&mut self) -> Result<()> {
         self.step("tidying up");
         for pack in self.hurt.clone() {
-            // in one file again, so that a listing shows when it is gone
+            // The pack is merged into one file again, so that a listing reveals its loss.
             if self.repository.files_of(pack, true).await?.len() > pack.copies() {
                 self.rewrite(pack, |_| true).await?;
             }
@@ -227,7 +235,8 @@ impl Run<'_> {
         }
     }
 
-    /// One that cannot be read stays as it was in the point before: a store that is away must not cost all others their backup.
+    /// Saves all mailboxes. An unreadable mailbox is carried over from the previous restore point,
+    /// so that one unavailable store does not prevent the backup of the others.
     async fn mailboxes(&mut self, before: Option<&Point>) -> Result<Vec<SavedMailbox>> {
         let parts = self.order.parts;
         let before = before.into_iter().flat_map(|point| &point.mailboxes);

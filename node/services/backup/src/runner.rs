@@ -1,5 +1,5 @@
-//! Doing what plans have due, on the node that leads the domain group. Nothing is handed over when another one leads: what is left to
-//! do is what the target does not have yet.
+//! Runs the due jobs of backup plans on the leader of the domain group. A change of leader needs no
+//! handover, because the remaining work follows from what the target already holds.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -15,28 +15,29 @@ use crate::{
     views::note,
 };
 
-/// Pause between looks at what is due, and at whether a job is still wanted. Both are answered from memory.
+/// The interval between checks for due jobs and for cancellation. Both checks are served from
+/// memory.
 const LOOK: Duration = Duration::from_millis(500);
-/// Progress is told at every so many looks.
 const TOLD: u32 = 6;
-/// Name of the folder in which rehearsals restore.
+/// The name of the scratch directory for restore tests.
 const SCRATCH: &str = "rehearsal";
 
-/// Says what a backup that begins at that time says of itself. May block.
+/// Builds the header of a backup that starts at the given time. The function may block.
 pub type Starter = Arc<dyn Fn(Timestamp) -> Start + Send + Sync>;
 
-/// See the module.
 pub struct Runner {
     pub(crate) parts: Parts,
     pub(crate) plans: Plans,
     pub(crate) folder: PathBuf,
     start: Starter,
-    /// See [`run::PACK`] and [`rehearsal::SLICE`].
+    /// The pack size and the restore test batch size; see [`run::PACK_SIZE`] and
+    /// [`restore_test::BATCH_BYTES`].
     pub(crate) sizes: (usize, u64),
 }
 
 impl Runner {
-    /// `folder` is its own; nothing in it has to last.
+    /// Creates a runner. `folder` is its private working directory, whose contents need not be
+    /// durable.
     pub fn new(parts: Parts, plans: Plans, folder: PathBuf, start: Starter) -> Self {
         Self { parts, plans, folder, start, sizes: (run::PACK, rehearsal::SLICE) }
     }
@@ -46,7 +47,7 @@ impl Runner {
         directory.leader() == Some(NodeId(self.parts.node)) && directory.has_quorum()
     }
 
-    /// Runs until it is dropped, which may be at any moment.
+    /// Runs until the future is dropped, which is safe at any point.
     pub async fn run(&self) {
         self.clear_folder().await;
         loop {
@@ -55,7 +56,7 @@ impl Runner {
         }
     }
 
-    /// Removes what is left of a rehearsal, and of plans that are gone.
+    /// Removes the leftovers of restore tests and of deleted plans.
     async fn clear_folder(&self) {
         let plans: Vec<_> = self.plans.all().iter().map(|plan| plan.id.to_string()).collect();
         let Ok(mut all) = tokio::fs::read_dir(&self.folder).await else { return };
@@ -66,14 +67,14 @@ impl Runner {
         }
     }
 
-    /// Does one job of each plan that has one due. Returns how many there were.
+    /// Runs one job for each plan that has one due, and returns the number of jobs run.
     pub async fn look(&self) -> usize {
         let mut done = 0;
         for plan in self.plans.all() {
-            // an earlier one may have taken hours
+            // The plan is reloaded because an earlier job may have taken hours.
             let Ok(plan) = self.plans.plan(plan.id) else { continue };
             let due = || self.plans.due(&plan, &self.plans.state(plan.id)).filter(|_| self.leads());
-            // a new leader may not have heard yet that it is done
+            // A new leader may not yet have applied the entry that marks the job as done.
             if due().is_none() || self.parts.directory.group().read_barrier().await.is_err() {
                 continue;
             }
@@ -101,12 +102,13 @@ impl Runner {
         };
         if is_over && let Err(error) = self.plans.note_state(plan.id, &state).await {
             tracing::warn!(target: "warning", plan = plan.name, %error, "what came of a backup cannot be noted");
-            // or it would be done again at once
+            // Without a delay, the job would be repeated immediately.
             self.parts.env.clock.sleep(LOOK * 20).await;
         }
     }
 
-    /// Tells how far a job is; returns when it is not this node's any more, or somebody has stopped it.
+    /// Publishes a job's progress. Returns when this node loses the leadership, or the plan is
+    /// paused, removed or given another target.
     async fn watch(&self, plan: &Plan, progress: &Mutex<Progress>) {
         for look in 0u32.. {
             self.parts.env.clock.sleep(LOOK).await;
@@ -121,7 +123,7 @@ impl Runner {
         }
     }
 
-    /// False: another node goes on.
+    /// Runs a backup and updates `state`. Returns false if another node has taken over the run.
     async fn back_up(&self, plan: &Plan, state: &mut State, progress: &Mutex<Progress>) -> bool {
         let began = progress.lock().began;
         let mut report = RunReport { began, ..RunReport::default() };
@@ -178,7 +180,7 @@ impl Runner {
         let mut report = RehearsalReport { began: progress.lock().began, ..Default::default() };
         let done = self.try_newest(plan, progress, &mut report).await;
         report.ended = self.parts.env.clock.now();
-        // an older one has been tried in its stead
+        // The newest restore point was unreadable, and an older one was tested instead.
         let tried = report.point.as_ref().map(|point| point.id);
         if let Some(last) = state.last_point_of(plan)
             && tried.is_some_and(|tried| tried < last)
@@ -211,7 +213,7 @@ impl Runner {
             Err(BackupError::NotOurs) => false,
             other => other.map(|()| true)?,
         };
-        // without it the passphrase opens nothing
+        // The passphrase is useless without the wrapped key on the target.
         let wrapped = repository.newest_key(&plan.wrapped).await?;
         if is_ours {
             report.damaged = repository.keep_key(&wrapped).await?;

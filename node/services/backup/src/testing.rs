@@ -1,5 +1,6 @@
-//! A node with a plan, a clock that can be put forward, and a place that fails as it is told.
-#![allow(clippy::unwrap_used, dead_code)] // a test fails by panicking, and none uses everything
+//! Test fixtures: a node with a backup plan, an adjustable clock, and a backup target with fault
+//! injection.
+#![allow(clippy::unwrap_used, dead_code)] // A test fails by panicking, and no test uses every helper.
 
 use std::{
     collections::BTreeMap,
@@ -41,7 +42,7 @@ pub(crate) fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-/// Opens node `id` with one store on a folder.
+/// Opens node `id` with one store in a directory.
 pub(crate) async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
     let path = |name: &str| folder.join(name);
     let env = Environment::real();
@@ -58,7 +59,7 @@ pub(crate) async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
     (node, Parts { directory, auth, stores, env, node: id })
 }
 
-/// Makes a node of a backup.
+/// Restores a backup onto a new node.
 pub(crate) async fn restored<R: tokio::io::AsyncRead + Unpin + Send>(
     restore: &mut Restore<R>,
     folder: &Path,
@@ -82,7 +83,7 @@ pub(crate) async fn ask(parts: &Parts, request: Request) -> Response {
     parts.stores.request(request).await.unwrap()
 }
 
-/// The domain `example.test`, on one node with one store.
+/// Creates the domain `example.test` on one node with one store.
 pub(crate) async fn begin_domain(parts: &Parts) {
     let (name, id) = ("example.test".into(), DomainId(fresh_id()));
     let domain =
@@ -110,7 +111,7 @@ pub(crate) async fn begin_domain(parts: &Parts) {
     }
 }
 
-/// A user with a mailbox.
+/// Creates a user with a mailbox.
 pub(crate) async fn user(parts: &Parts, name: &str) -> MailboxId {
     let account = Account {
         id: AccountId(fresh_id()),
@@ -132,7 +133,7 @@ pub(crate) async fn user(parts: &Parts, name: &str) -> MailboxId {
     mailbox
 }
 
-/// Messages with these subjects, each with so many bytes of text.
+/// Appends messages with the given subjects and `size` bytes of text each.
 pub(crate) async fn append_all(
     parts: &Parts,
     mailbox: MailboxId,
@@ -186,28 +187,30 @@ pub(crate) fn start(parts: &Parts, at: Timestamp) -> Start {
     }
 }
 
-/// Called before each write or removal with its path; an error is what the place answers instead.
+/// A hook that is called with the path before each write or delete. If it returns an error, the
+/// operation fails with that error.
 pub(crate) type Hook = Box<dyn FnMut(&str, &mut Files) -> Option<Fault> + Send>;
 pub(crate) type Files = BTreeMap<String, Bytes>;
 
-/// What a [`Faulty`] place has and does.
+/// The contents and fault settings of a [`FaultyTarget`].
 #[derive(Default)]
 pub(crate) struct Shelf {
     pub(crate) files: Files,
     pub(crate) is_away: bool,
-    /// After so many more writes and removals it is away; the last of them is done, but not answered.
+    /// The target becomes unavailable after this many further writes and deletes. The last
+    /// operation takes effect but returns an error.
     pub(crate) cut_after: Option<usize>,
-    /// Bytes that it holds at most.
+    /// The capacity in bytes.
     pub(crate) room: Option<usize>,
     pub(crate) hook: Option<Hook>,
-    /// Listings leave out the paths that begin so.
+    /// Listings omit the paths with this prefix.
     pub(crate) unlisted: Option<String>,
-    /// Bytes that were read and written, by the first name of the path.
+    /// The bytes read and written, by top-level folder.
     pub(crate) read: BTreeMap<String, usize>,
     pub(crate) written: BTreeMap<String, usize>,
 }
 
-/// A place in memory.
+/// An in-memory backup target.
 #[derive(Default)]
 pub(crate) struct Faulty(pub(crate) Mutex<Shelf>);
 
@@ -292,7 +295,8 @@ impl Place for Faulty {
     }
 }
 
-/// Shows a time that the test sets, and a millisecond more at each look. Only plans see it.
+/// A clock that the test sets and that advances by a millisecond on each read. Only the backup code
+/// uses it.
 struct Calendar(Arc<dyn Clock>, Arc<AtomicU64>, Arc<AtomicBool>);
 
 impl Clock for Calendar {
@@ -319,27 +323,27 @@ pub(crate) struct World {
     pub(crate) runner: Runner,
     pub(crate) place: Arc<Faulty>,
     time: Arc<AtomicU64>,
-    /// A minute passes at each look of somebody who waits.
+    /// If set, the monotonic clock advances by a minute on each read.
     pub(crate) hurry: Arc<AtomicBool>,
     pub(crate) node: Node,
     pub(crate) folder: tempfile::TempDir,
 }
 
-/// A plan as it is unless something else is said.
+/// Returns the default plan for tests.
 pub(crate) fn input() -> PlanInput {
     let plan = serde_json::json!({ "name": "nightly", "location": Location::folder("/"), "rehearsal_days": 0 });
     serde_json::from_value(plan).unwrap()
 }
 
 impl World {
-    /// A domain with a plan; it is noon tomorrow.
+    /// Creates a domain with a plan, and sets the clock to noon tomorrow.
     pub(crate) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (node, parts) = open(folder.path(), 1, 1).await;
         Self::on(folder, node, parts).await
     }
 
-    /// The same on a blank node.
+    /// Creates the domain and the plan on an existing blank node.
     pub(crate) async fn on(folder: tempfile::TempDir, node: Node, parts: Parts) -> Self {
         begin_domain(&parts).await;
         let mut world = Self::of(folder, node, parts, Arc::default());
@@ -404,12 +408,12 @@ impl World {
         self.view()
     }
 
-    /// A run, however it ends.
+    /// Runs a backup and returns its report, whether or not it succeeded.
     pub(crate) async fn try_to_back_up(&self) -> RunReport {
         self.perform(Job::Backup).await.last.unwrap()
     }
 
-    /// A run that has to be good; the number of its point.
+    /// Runs a backup that must succeed, and returns the id of its restore point.
     pub(crate) async fn back_up(&self) -> u64 {
         let report = self.try_to_back_up().await;
         assert!(

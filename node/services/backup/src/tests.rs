@@ -1,4 +1,5 @@
-//! Plans from their first run to a restore, over a real store and a place that fails as it is told.
+//! Tests backup plans from the first run to a restore, with a real store and a fault-injecting
+//! target.
 
 mod faults;
 mod points;
@@ -12,7 +13,7 @@ use posthouse_store::{BodyHash, Flags, Folder, MailboxId, Request, UidSet};
 
 use crate::{Parts, Repository, mailbox::Source, testing::*};
 
-/// Mailbox, folder, uid, hash and flags of everything.
+/// The mailbox, folder, UID, hash and flags of every item.
 type Everything = BTreeSet<(MailboxId, String, u32, BodyHash, u8, Vec<String>)>;
 
 fn row(
@@ -24,7 +25,7 @@ fn row(
     (mailbox, folder.name.clone(), item.uid, item.body, system, keywords)
 }
 
-/// What the stores have.
+/// Returns the items in the stores.
 async fn live(parts: &Parts) -> Everything {
     let mut all = Everything::new();
     for one in crate::mailboxes::all(parts).await.0 {
@@ -38,7 +39,7 @@ async fn live(parts: &Parts) -> Everything {
     all
 }
 
-/// What can be read of a point with its bodies, by somebody who has not read anything yet.
+/// Returns the items of a restore point whose bodies can be read, starting with empty caches.
 async fn saved(repository: &Repository, id: u64) -> Everything {
     let (repository, mut all) = (repository.afresh(), Everything::new());
     for mailbox in &repository.point(id).await.unwrap().mailboxes {
@@ -64,18 +65,18 @@ async fn remove(parts: &Parts, mailbox: MailboxId, first: u32, last: u32) {
     ask(parts, Request::Remove { mailbox, folder, uids }).await;
 }
 
-/// So many different messages into INBOX.
+/// Appends `count` distinct messages to INBOX.
 async fn fill(parts: &Parts, mailbox: MailboxId, name: &str, count: usize, size: usize) {
     append_all(parts, mailbox, "INBOX", (0..count).map(|n| format!("{name} {n}")), size).await;
 }
 
-/// Paths at the place that begin so.
+/// Returns the paths on the target that have the given prefix.
 fn paths(world: &World, beginning: &str) -> Vec<String> {
     let shelf = world.place.0.lock();
     shelf.files.keys().filter(|path| path.starts_with(beginning)).cloned().collect()
 }
 
-/// Bytes that were written below that folder since this was asked last.
+/// Returns the bytes written below a top-level folder since the last call.
 fn written(world: &World, top: &str) -> usize {
     world.place.0.lock().written.remove(top).unwrap_or(0)
 }

@@ -1,4 +1,4 @@
-//! When a plan runs.
+//! The schedule of a backup plan.
 
 use jiff::{
     civil::{DateTime, Time},
@@ -8,13 +8,13 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// When a plan runs, by the time zone of the node.
+/// When a plan runs, in the node's time zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupTimetable)]
 pub struct Timetable {
-    /// On which days: 1 is Monday, 7 is Sunday.
+    /// The days of the week, from 1 (Monday) to 7 (Sunday).
     pub weekdays: Vec<u8>,
-    /// At which time, such as `01:00`.
+    /// The time of day, such as `01:00`.
     pub time: String,
 }
 
@@ -24,7 +24,7 @@ impl Default for Timetable {
     }
 }
 
-/// The day and time of a moment.
+/// Converts a timestamp to the local date and time.
 pub(crate) fn local(at: Timestamp, zone: &TimeZone) -> Option<DateTime> {
     let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
     Some(zone.to_datetime(at))
@@ -36,7 +36,7 @@ impl Timetable {
         Time::new(hour.parse().ok()?, minute.parse().ok()?, 0, 0).ok()
     }
 
-    /// What is wrong with it, if anything.
+    /// Returns the validation error, if any.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         if self.time().is_none() {
             return Some("a time is written as 01:00 or 23:30");
@@ -46,7 +46,8 @@ impl Timetable {
             .then_some("name one to seven days, from 1 for Monday to 7 for Sunday")
     }
 
-    /// The first time after this one. A time that summer time skips comes an hour later; one that is there twice counts once.
+    /// Returns the first scheduled time after `after`. A time that daylight saving skips is moved
+    /// an hour later, and a repeated time counts once.
     pub(crate) fn next(&self, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let (time, today) = (self.time()?, local(after, zone)?.date());
         std::iter::successors(Some(today), |day| day.tomorrow().ok())

@@ -1,4 +1,4 @@
-//! What administrators say of plans, and what they are shown.
+//! API types for backup plans and their reports.
 
 use posthouse_cluster::Timestamp;
 use posthouse_remote_storage::Location;
@@ -9,34 +9,37 @@ use zeroize::Zeroizing;
 
 use crate::{PointInfo, Retention, Timetable};
 
-/// A plan as it is to be.
+/// The settings of a backup plan.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = BackupPlanInput)]
 pub struct PlanInput {
-    /// What it is called.
+    /// The name of the plan.
     pub name: String,
-    /// Where its backups go.
+    /// The backup target.
     pub location: Location,
-    /// Password of the share, or secret key of S3. Left out: as before, if the place is the same.
+    /// The password of the share, or the S3 secret key. If it is omitted and the target is
+    /// unchanged, the stored secret is kept.
     #[serde(default)]
     #[schema(value_type = Option<String>)]
     pub secret: Option<Zeroizing<String>>,
-    /// Opens the backups when all nodes are lost; it is kept nowhere. A new plan needs one: where backups lie already, theirs. For a
-    /// plan that is there, it replaces the one before.
+    /// The passphrase that opens the backups if all nodes are lost. It is not stored. A new plan
+    /// requires one; if the target already holds backups, give their passphrase. For an existing
+    /// plan, it replaces the previous passphrase.
     #[serde(default)]
     #[schema(value_type = Option<String>)]
     pub passphrase: Option<Zeroizing<String>>,
-    /// When it runs.
+    /// The schedule.
     #[serde(default)]
     pub timetable: Timetable,
-    /// Which restore points stay.
+    /// Which restore points are kept.
     #[serde(default)]
     pub retention: Retention,
-    /// After so many days the newest point is restored on trial; 0: only when somebody asks.
+    /// The number of days between restore tests of the newest restore point. With 0, tests run only
+    /// on request.
     #[serde(default = "rehearsal_days")]
     pub rehearsal_days: u32,
-    /// It runs only when somebody asks.
+    /// Whether the plan runs only on request.
     #[serde(default)]
     pub paused: bool,
 }
@@ -45,157 +48,159 @@ fn rehearsal_days() -> u32 {
     30
 }
 
-/// A plan, and how it has fared.
+/// A backup plan with its status.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupPlan)]
 pub struct PlanView {
-    /// Its id.
+    /// The id of the plan.
     pub id: Uuid,
-    /// What it is called.
+    /// The name of the plan.
     pub name: String,
-    /// Where its backups go.
+    /// The backup target.
     pub location: Location,
-    /// The same in one line.
+    /// The backup target as one line of text.
     pub place: String,
-    /// When it runs.
+    /// The schedule.
     pub timetable: Timetable,
-    /// The time zone of that.
+    /// The time zone of the schedule.
     pub zone: String,
-    /// Which restore points stay.
+    /// Which restore points are kept.
     pub retention: Retention,
-    /// Days between rehearsals; 0: only when somebody asks.
+    /// The number of days between restore tests. With 0, tests run only on request.
     pub rehearsal_days: u32,
-    /// It runs only when somebody asks.
+    /// Whether the plan runs only on request.
     pub paused: bool,
-    /// When it runs next, in milliseconds since 1970; may have passed.
+    /// The time of the next backup, in milliseconds since the Unix epoch. It may be in the past.
     #[schema(value_type = Option<u64>)]
     pub next: Option<Timestamp>,
-    /// What somebody has asked for and is not over yet.
+    /// The requested jobs that have not finished.
     pub asked: Vec<Job>,
-    /// What it is doing.
+    /// The progress of the running job.
     pub progress: Option<Progress>,
-    /// The last run, good or not.
+    /// The last backup run, whether or not it succeeded.
     pub last: Option<RunReport>,
-    /// The last restore point that has everything.
+    /// The last complete restore point.
     pub last_good: Option<PointInfo>,
-    /// The last rehearsal.
+    /// The last restore test.
     pub rehearsal: Option<RehearsalReport>,
-    /// Another cluster writes to the place: this one only reads, until the plan is taken over.
+    /// Whether another cluster writes to the target. This cluster only reads from it until the plan
+    /// is taken over.
     pub foreign: bool,
-    /// What needs attention.
+    /// Alerts that need attention.
     pub troubles: Vec<Trouble>,
 }
 
-/// What a plan does.
+/// A job of a backup plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = BackupJob)]
 pub enum Job {
-    /// Makes a restore point.
+    /// Creates a restore point.
     #[default]
     Backup,
-    /// Restores the newest one on trial.
+    /// Tests restoring the newest restore point.
     Rehearsal,
 }
 
-/// How far a job is.
+/// The progress of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupProgress)]
 pub struct Progress {
-    /// Which.
+    /// The type of job.
     pub job: Job,
-    /// When it was begun, in milliseconds since 1970.
+    /// When the job started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
-    /// What it is doing, in words.
+    /// A description of the current step.
     pub step: String,
-    /// Mailboxes that are done.
+    /// The number of mailboxes that have been processed.
     pub done: u64,
-    /// All mailboxes.
+    /// The total number of mailboxes.
     pub mailboxes: u64,
-    /// Bytes of messages that were read.
+    /// The number of message bytes read.
     pub bytes: u64,
 }
 
-/// What came of a run.
+/// The result of a backup run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRun)]
 pub struct RunReport {
-    /// When it was begun, in milliseconds since 1970.
+    /// When the run started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
-    /// When it ended.
+    /// When the run ended.
     #[schema(value_type = u64)]
     pub ended: Timestamp,
-    /// The restore point that it made.
+    /// The restore point that the run created.
     pub point: Option<PointInfo>,
-    /// Why it made none.
+    /// Why no restore point was created.
     pub error: Option<String>,
-    /// Questions to stores.
+    /// The number of requests sent to stores.
     pub questions: u64,
-    /// Bytes of messages that were read from stores.
+    /// The number of message bytes read from stores.
     pub read: u64,
-    /// Bytes that were sent, and read back.
+    /// The number of bytes uploaded and verified.
     pub sent: u64,
-    /// Bytes of all restore points at the place afterwards.
+    /// The size in bytes of all restore points on the target after the run.
     pub stored: u64,
-    /// What could not be read from stores; the first 20.
+    /// The data that could not be read from stores (the first 20 entries).
     pub missed: Vec<String>,
-    /// Files at the place that were missing or damaged; the first 20. The new point does not lack what they had.
+    /// The files on the target that were missing or damaged (the first 20). The new restore point
+    /// is not affected by them.
     pub damaged: Vec<String>,
-    /// Older points that rely on files that are gone.
+    /// Older restore points that depend on missing files.
     pub lacking: Vec<u64>,
-    /// Points whose time was over.
+    /// The number of expired restore points that were deleted.
     pub removed: u64,
-    /// Why old points or files could not be removed.
+    /// Why old restore points or files could not be deleted.
     pub untidy: Option<String>,
 }
 
-/// What came of a rehearsal.
+/// The result of a restore test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRehearsal)]
 pub struct RehearsalReport {
-    /// When it was begun, in milliseconds since 1970.
+    /// When the test started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
-    /// When it ended.
+    /// When the test ended.
     #[schema(value_type = u64)]
     pub ended: Timestamp,
-    /// Whether everything came back as it was saved, and every file is whole.
+    /// Whether all data was restored as it was saved and every file is intact.
     pub passed: bool,
-    /// The point that was restored.
+    /// The restore point that was tested.
     pub point: Option<PointInfo>,
-    /// Why it did not come to its end.
+    /// Why the test did not finish.
     pub error: Option<String>,
-    /// Mailboxes that were restored.
+    /// The number of mailboxes restored.
     pub mailboxes: u64,
-    /// Messages that came back with their flags and hashes.
+    /// The number of messages restored with matching flags and hashes.
     pub messages: u64,
-    /// Bytes of those.
+    /// Their total size in bytes.
     pub bytes: u64,
-    /// What did not come back; the first 20.
+    /// The data that was not restored correctly (the first 20 entries).
     pub differences: Vec<String>,
-    /// Files that are missing or damaged; the first 20.
+    /// The files that are missing or damaged (the first 20).
     pub damaged: Vec<String>,
 }
 
-/// Something about a plan that needs attention.
+/// An alert about a backup plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupTrouble)]
 pub struct Trouble {
-    /// Stays the same as long as it is the same trouble: administrators get one message for each.
+    /// A key that stays the same for the same problem. Administrators get one notification per key.
     pub key: String,
-    /// Whether mail is without a backup that it should have.
+    /// Whether mail lacks a backup that it should have.
     pub grave: bool,
-    /// A few words for a subject.
+    /// A short title, suitable as a subject line.
     pub title: String,
-    /// What it is.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// The recommended action.
     pub remedy: String,
 }
 
-/// Adds a line to a list of a report, unless it is long enough or has it.
+/// Adds a line to a report list, unless the list is full or already contains it.
 pub(crate) fn note(list: &mut Vec<String>, line: &str) {
     let line: String = line.chars().take(300).collect();
     if list.len() < 20 && !list.contains(&line) {

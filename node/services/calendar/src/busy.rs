@@ -1,4 +1,4 @@
-//! When somebody has time.
+//! Free/busy lookups for accounts and calendars, with a cache.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -17,27 +17,28 @@ use crate::{Fault, Place, Planner, property};
 
 const DAY: i64 = 86_400;
 
-/// Longest time that is told.
+/// The longest range of a free/busy lookup, in seconds.
 pub const LONGEST: i64 = 366 * DAY;
 
-/// Most times of one calendar that are gathered before they are merged, and that are told.
+/// The maximum number of merged periods for one calendar. Periods are merged whenever twice as many
+/// have been collected.
 const MAX_TIMES: usize = 20_000;
 
-/// Times of calendars as they were last found: whoever plans a meeting asks again with each guest and each move.
+/// A cache of busy periods by calendar. A client that schedules a meeting repeats its query for
+/// each added attendee and each change of time.
 #[derive(Default)]
 pub(crate) struct Times(Mutex<(HashMap<FolderId, Known>, usize)>);
 
 struct Known {
-    /// All that the times depend on: the state of the folder, and the addresses of its owner.
+    /// The inputs on which the periods depend: the folder's sync token and the owner's addresses.
     state: (String, Vec<String>),
-    /// The last one first.
+    /// The cached ranges, most recent first.
     spans: Vec<(Span, Vec<Busy>)>,
 }
 
 impl Times {
-    /// Most times that are remembered, of 24 bytes each.
+    /// The maximum number of cached periods, each of which takes 24 bytes.
     const MAX: usize = 400_000;
-    /// Most spans of one calendar.
     const SPANS: usize = 4;
 
     fn get(
@@ -54,7 +55,7 @@ impl Times {
 
     fn keep(&self, folder: FolderId, state: (String, Vec<String>), span: Span, times: Vec<Busy>) {
         let (all, size) = &mut *self.0.lock();
-        // an entry itself takes as much as some times do
+        // The overhead of an entry is counted as 16 periods.
         let weight =
             |known: &Known| known.spans.iter().map(|(_, times)| times.len() + 16).sum::<usize>();
         let before = all.remove(&folder).inspect(|known| *size -= weight(known));
@@ -77,7 +78,8 @@ fn cut(times: &[Busy], span: Span) -> Vec<Busy> {
 }
 
 impl Planner {
-    /// When somebody is busy, by all own calendars that count.
+    /// Returns the busy periods of an account, from all of its own calendars that are not
+    /// transparent.
     pub async fn busy_of(
         self: &Arc<Self>,
         account: AccountId,
@@ -86,11 +88,11 @@ impl Planner {
         let request = Request::ObjectFolders { mailbox: MailboxId(account.0), viewer: None };
         let folders = match self.stores.request(request).await? {
             Answer::ObjectFolders(folders) => folders,
-            // nobody has ever written or booked anything
+            // The account has never received mail or a booking.
             Answer::Refused(Refusal::NoSuchMailbox(_)) => return Ok(Vec::new()),
             other => return Err(Fault::Later(format!("{other:?}"))),
         };
-        // whole days, so that the next question is answered by the same
+        // The range is widened to whole days, so that the cached result also serves the next query.
         let from = span.from - span.from.rem_euclid(DAY);
         let days = Span { from, to: span.to + (-span.to).rem_euclid(DAY) };
         let mut times = Vec::new();
@@ -112,7 +114,7 @@ impl Planner {
         Ok(busy::merged(times))
     }
 
-    /// Busy times of one calendar.
+    /// Returns the busy periods of one calendar.
     pub async fn busy_in(self: &Arc<Self>, place: &Place, span: Span) -> Result<Vec<Busy>, Fault> {
         let which = (Which::Span { from: span.from, to: span.to }, true);
         let state = (self.zones_of(place), self.addresses(place.owner), Vec::new());

@@ -1,4 +1,4 @@
-//! Storing and removing an object, with the invitations and answers that follow from it.
+//! Stores and removes objects, together with the scheduling messages that result.
 
 use std::sync::Arc;
 
@@ -12,60 +12,59 @@ use posthouse_store::{
 
 use crate::{Fault, Place, Planner, are_light, is_light, modified};
 
-/// How often a change is tried anew that somebody else came before.
+/// The number of attempts at a write that conflicts with concurrent changes.
 pub const TRIES: usize = 5;
 
-/// Who hears of a change.
+/// The recipients who are notified of a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Telling {
-    /// Guests, or the organiser.
+    /// The attendees, or the organizer.
     All,
-    /// Guests; no answer goes to an organiser.
+    /// Only attendees. No reply is sent to an organizer.
     Guests,
-    /// Nobody.
     Nobody,
 }
 
-/// What somebody wants to store.
+/// A request to store an object.
 pub struct Keeping {
-    /// Its name in the folder.
+    /// The resource name within the folder.
     pub name: String,
-    /// What it replaces, with its bytes. If that is no longer so, the store refuses with `Changed`.
+    /// The object to replace, with its content. If it has changed in the meantime, the store
+    /// refuses with `Changed`.
     pub before: Option<Object>,
-    /// The new text.
+    /// The new content.
     pub text: Bytes,
-    /// Whether invitations and answers go out.
+    /// Whether scheduling messages are sent.
     pub tells: bool,
 }
 
-/// What is to be stored, and what follows from it.
+/// A validated object that is ready to be stored, with its scheduling messages.
 pub struct Planned {
-    /// Its bytes.
+    /// The content to store.
     pub text: Bytes,
-    /// It is another text than was sent.
+    /// Whether the content differs from what the client sent.
     pub is_changed: bool,
-    /// What the store has to know.
+    /// The metadata that the store indexes.
     pub facts: Facts,
-    /// Nothing changes that guests have to know.
+    /// Whether the change is insignificant for scheduling, so that `Schedule-Tag` stays the same.
     pub quiet: bool,
-    /// Goes out with it.
+    /// The messages that are queued together with the change.
     pub mail: Vec<Outgoing>,
 }
 
-/// What became of it.
+/// The result of storing an object.
 pub struct Kept {
-    /// Its id.
     pub id: ObjectId,
-    /// `None`: another text was stored than was sent.
+    /// The content hash, or `None` if the stored content differs from what the client sent.
     pub body: Option<BodyHash>,
-    /// When something changed that guests have to know.
+    /// The modseq of the last change that was significant for scheduling.
     pub schedule: ModSeq,
-    /// There was none of that name.
+    /// Whether the object was created rather than replaced.
     pub is_new: bool,
 }
 
 impl Planner {
-    /// Stores an object for a viewer who may write there.
+    /// Stores an object. The caller must have checked that the viewer has write access.
     pub async fn keep(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
@@ -95,7 +94,7 @@ impl Planner {
         self.store(place, &name, planned, only).await
     }
 
-    /// Stores what has been checked.
+    /// Writes a prepared object to the store.
     pub async fn store(
         &self,
         place: &Place,
@@ -115,7 +114,8 @@ impl Planner {
         }
     }
 
-    /// Removes an object for a viewer who may write there, if it still has these bytes.
+    /// Removes an object, unless its content has changed. The caller must have checked that the
+    /// viewer has write access.
     pub async fn remove(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
@@ -146,8 +146,10 @@ impl Planner {
         Ok(Planned { text, is_changed, facts, quiet: false, mail: Vec::new() })
     }
 
-    /// The same meeting in another calendar of its owner. Thunderbird moves an event by storing it in the new calendar, and removing it from
-    /// the old one: nobody has to hear of that.
+    /// Returns the meeting with the same UID in another calendar of the owner.
+    ///
+    /// Thunderbird moves an event by storing it in the new calendar and deleting it from the old
+    /// one, which must not send scheduling messages.
     async fn twin(&self, place: &Place, uid: &str) -> Result<Option<Object>, Fault> {
         let mut other = place.clone();
         for folder in &place.others {
@@ -179,7 +181,8 @@ impl Planner {
         }
     }
 
-    /// What storing an event leads to: its guests are told, and what its owner's program may not change stays.
+    /// Validates an event, generates its scheduling messages, and restores the data that the client
+    /// may not change.
     fn plan_event(
         &self,
         viewer: &Arc<Account>,
@@ -194,7 +197,7 @@ impl Planner {
         let mut new = Calendar::parse(&sent)?;
         let has_repeats = new.drop_repeats();
         let other = match (place.access, &old) {
-            // the alarms are the owner's
+            // Alarms belong to the owner.
             (Some(_), Some(old)) => Some(sharing::with_own_alarms(&new, old, &zones)),
             (Some(_), None) => Some(sharing::without_alarms(&new)),
             (None, _) => has_repeats.then(|| new.to_bytes()),
@@ -232,7 +235,8 @@ impl Planner {
         })
     }
 
-    /// Nobody would hear of a meeting that somebody calls in his own name into the calendar of somebody else.
+    /// Rejects a meeting that the viewer organises in another user's calendar, because no
+    /// invitations would be sent for it.
     fn check_organizer(
         &self,
         viewer: &Arc<Account>,
@@ -247,7 +251,7 @@ impl Planner {
         }
     }
 
-    /// Who has to hear that an event is gone from this calendar.
+    /// Returns the messages to send when an event is removed from this calendar.
     pub async fn farewell(
         self: &Arc<Self>,
         place: &Place,
@@ -275,7 +279,8 @@ impl Planner {
         self.work(are_light([object]), write).await
     }
 
-    /// Mails that go out together with the change of an event. They name who has written them, if that is not the owner.
+    /// Builds the emails for iTIP messages. If the viewer is not the owner, the emails name the
+    /// viewer as their sender.
     fn letters(
         &self,
         place: &Place,
@@ -296,7 +301,8 @@ impl Planner {
         messages.into_iter().map(letter).collect()
     }
 
-    /// Refuses letters that the viewer may not write in the owner's name, or not to these people.
+    /// Checks that the viewer may send these messages on behalf of the owner, and to these
+    /// recipients.
     pub async fn check_letters(
         &self,
         viewer: &Arc<Account>,

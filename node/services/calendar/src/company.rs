@@ -1,4 +1,4 @@
-//! The company's address book beside one's own: cards that are made of the directory, to be read only.
+//! The global address list: a read-only address book whose cards are generated from the directory.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -14,32 +14,31 @@ use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use crate::{Fault, Planner};
 
-/// What people see.
+/// The display name of the address book.
 pub const COMPANY: &str = "Company";
 
-/// A card.
+/// A card that is generated from a directory entry.
 pub struct CompanyCard {
-    /// Whom it is about.
+    /// The account that the card describes.
     pub id: AccountId,
-    /// Last part of its path.
+    /// The last segment of the card's path.
     pub name: String,
-    /// A vCard.
+    /// The vCard data.
     pub text: String,
-    /// In seconds since the Unix epoch.
+    /// The modification time, in seconds since the Unix epoch.
     pub changed: i64,
-    /// What it is found by.
     pub words: Words,
 }
 
 impl CompanyCard {
-    /// Changes with its text.
+    /// Returns the ETag, which is a hash of the content.
     pub fn tag(&self) -> String {
         let hash = blake3::hash(self.text.as_bytes()).to_hex();
         format!("\"{}\"", hash.get(..32).unwrap_or_default())
     }
 }
 
-/// A value of vCard 3 (RFC 2426 §5).
+/// Escapes a vCard 3 text value (RFC 2426 §5).
 fn escaped(text: &str) -> String {
     let text = text.replace('\\', "\\\\").replace(';', "\\;").replace(',', "\\,");
     text.replace("\r\n", "\\n").replace(['\r', '\n'], "\\n")
@@ -56,7 +55,7 @@ fn card(view: &AccountView<'_>) -> CompanyCard {
     let _ = write!(text, "N:{};{};;;\r\n", named[0], named[1]);
     let mut line = |name: &str, value: String| {
         if !value.replace(';', "").is_empty() {
-            // 75 octets, broken between letters (RFC 2426 §2.6)
+            // Lines are folded at 75 octets, between characters (RFC 2426 §2.6).
             let mut width = name.len() + 1;
             let _ = write!(text, "{name}:");
             for letter in value.chars() {
@@ -116,16 +115,17 @@ fn words(view: &AccountView<'_>, shown: &str) -> Words {
     Words::new(view.id.0.to_string(), kind, members, fields)
 }
 
-/// Most former states of a book from which a program is told only what has changed.
+/// The maximum number of earlier sync tokens from which a client can synchronise incrementally.
 const STATES: usize = 64;
 
-/// The book as people of one domain, or of all, see it.
+/// The global address list of one domain, or of all domains.
 pub struct Book {
-    /// By name.
+    /// The cards, sorted by resource name.
     pub cards: Vec<CompanyCard>,
-    /// Made of the cards, so that it is the same on each node.
+    /// The sync token. It is a hash of the cards, so it is the same on every node.
     pub token: String,
-    /// Former states, the last one first, each with the names that changed from it to the next.
+    /// Earlier sync tokens, most recent first, each with the names that changed between it and the
+    /// next state.
     before: Vec<(String, Arc<[String]>)>,
     order: OnceLock<Vec<usize>>,
 }
@@ -148,7 +148,8 @@ impl Book {
             let names = book.cards.iter().filter(is_new).chain(gone).map(|card| card.name.clone());
             book.before = vec![(old.token.clone(), names.collect())];
         }
-        // more changes than cards are not worth telling
+        // The history is dropped once it has more changes than there are cards, because a full sync
+        // is then cheaper.
         let mut room = book.cards.len() + STATES;
         book.before.extend(old.before.iter().take(STATES - 1).cloned());
         book.before.retain(|(_, names)| {
@@ -158,7 +159,7 @@ impl Book {
         book
     }
 
-    /// In the order of people's names.
+    /// Returns the cards sorted by display name.
     pub fn in_order(&self) -> impl Iterator<Item = &CompanyCard> {
         let order = self.order.get_or_init(|| {
             let mut order: Vec<usize> = (0..self.cards.len()).collect();
@@ -168,12 +169,13 @@ impl Book {
         order.iter().filter_map(|at| self.cards.get(*at))
     }
 
-    /// One by its name.
+    /// Returns the card with this resource name.
     pub fn card(&self, name: &str) -> Option<&CompanyCard> {
         self.cards.get(self.cards.binary_search_by(|one| one.name.as_str().cmp(name)).ok()?)
     }
 
-    /// Names of cards that came, changed or went since a state; `None`: this node does not know it.
+    /// Returns the names of the cards that were added, changed or removed since `token`, or `None`
+    /// if this node does not know the token.
     pub fn since(&self, token: &str) -> Option<BTreeSet<&str>> {
         let steps = match token == self.token {
             true => 0,
@@ -184,7 +186,7 @@ impl Book {
     }
 }
 
-/// Books that were made, until the directory changes.
+/// A cache of generated address lists, which directory changes invalidate.
 #[derive(Default)]
 pub(crate) struct Books(
     tokio::sync::Mutex<Made>,
@@ -194,23 +196,24 @@ pub(crate) struct Books(
 #[derive(Default)]
 struct Made {
     updates: Option<Receiver<Update>>,
-    /// With whether each still holds.
+    /// The address lists, each with whether it is still current.
     books: HashMap<Option<DomainId>, (Arc<Book>, bool)>,
 }
 
 impl Planner {
-    /// The only domain whose people a viewer sees, if that is so.
+    /// Returns the domain to which the viewer's address list is restricted, if any.
     pub fn only_domain(&self, viewer: &Arc<Account>) -> Option<DomainId> {
         let own_only = self.directory.flag(key::LDAP_OWN_DOMAIN_ONLY);
         own_only.then_some(viewer.domain)
     }
 
-    /// The state of a viewer's book when it was last asked for. Costs nothing.
+    /// Returns the sync token that the viewer's address list had when it was last built, without
+    /// rebuilding it.
     pub fn last_company(&self, viewer: &Arc<Account>) -> String {
         self.memory.books.1.lock().get(&self.only_domain(viewer)).cloned().unwrap_or_default()
     }
 
-    /// The book of a viewer. One request makes it, and others wait for that.
+    /// Returns the viewer's address list. One request builds it while concurrent requests wait.
     pub async fn company(self: &Arc<Self>, viewer: &Arc<Account>) -> Result<Arc<Book>, Fault> {
         let mut made = self.memory.books.0.lock().await;
         let Made { updates, books } = &mut *made;
@@ -245,7 +248,7 @@ impl Planner {
         Ok(book)
     }
 
-    /// One of them.
+    /// Returns the card of one account, if the viewer may see it.
     pub fn colleague(&self, viewer: &Arc<Account>, id: AccountId) -> Option<CompanyCard> {
         let (only, mut found) = (self.only_domain(viewer), None);
         let query = PersonQuery { account: Some(id), ..PersonQuery::default() };

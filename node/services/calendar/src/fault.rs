@@ -1,42 +1,41 @@
-//! Why something is not done. Each protocol says it in its own words.
+//! The errors of the calendar service, which each protocol maps to its own responses.
 
 use posthouse_directory::ChangeError;
 use posthouse_groupware::{Invalid, itip};
 use posthouse_store::{Refusal, StoreError};
 
-/// Why something is not done.
 #[derive(Debug)]
 pub enum Fault {
-    /// The store says no.
+    /// The store refused the request.
     Refused(Refusal),
-    /// The text is nothing that a folder can keep.
+    /// The data is not a valid calendar object or card.
     Invalid(Invalid),
-    /// The change of a meeting is not allowed.
+    /// The change to a meeting is not allowed.
     Meeting(itip::Refused),
-    /// The folder keeps objects of other kinds.
+    /// The folder does not accept this kind of object.
     OtherKind,
-    /// The object of this name is private, and somebody else's.
+    /// The named object is a private object of another user.
     Private(String),
-    /// The viewer does not write in the owner's name.
+    /// The viewer may not send on behalf of the owner.
     NoDeputy,
-    /// The viewer may not write to these people, for this reason.
+    /// The viewer may not send to these recipients, for the given reason.
     MayNotWrite(String),
-    /// The viewer calls a meeting in the calendar of somebody else.
+    /// The viewer tried to organise a meeting in another user's calendar.
     OtherOrganizer,
-    /// The room cannot be had, for this reason.
+    /// The resource cannot be booked, for the given reason.
     Taken(String),
-    /// A larger answer, or more of something, than anybody needs.
+    /// The request or its response exceeds a limit.
     TooMuch,
-    /// It may work in a moment; the reason is for the log.
+    /// A retry may succeed. The reason is intended for the log.
     Later(String),
 }
 
 impl Fault {
-    /// What people are told of [`Self::OtherOrganizer`].
+    /// The message that users see for [`Self::OrganizerNotOwner`].
     pub const ONLY_OWNER: &str = "In this calendar only its owner can invite people. \
                                   Use your own calendar, or name the owner as the organiser.";
 
-    /// Of a change that was tried [`crate::TRIES`] times.
+    /// Returns the error for a write that still conflicts after [`crate::MAX_ATTEMPTS`] attempts.
     pub fn contended() -> Self {
         Self::Later("others change the same object all the time".to_owned())
     }

@@ -1,4 +1,4 @@
-//! Folders of others, and sharing one's own.
+//! Access to other users' folders, and sharing of a user's own folders.
 
 use std::sync::Arc;
 
@@ -13,13 +13,14 @@ pub(crate) fn is_room(account: &Account) -> bool {
     matches!(account.kind, Kind::Resource(_))
 }
 
-/// Whether nobody ever signs on as it, and finds its usual folders by that.
+/// Returns whether the account is a shared mailbox or a resource. No login ever creates the default
+/// folders of such an account.
 fn is_unmanned(account: &Account) -> bool {
     account.is_shared_mailbox() || is_room(account)
 }
 
 impl Planner {
-    /// All folders of somebody else, open to the viewer or not.
+    /// Returns all folders of another account, whether or not the viewer has access to them.
     pub async fn folders_of(
         &self,
         owner: &Account,
@@ -46,7 +47,8 @@ impl Planner {
         Ok(folders)
     }
 
-    /// One of them as the viewer sees it, if at all.
+    /// Returns the viewer's view of another account's folder, or `None` if the viewer has no
+    /// access.
     pub fn mounted(
         &self,
         viewer: &Arc<Account>,
@@ -62,13 +64,13 @@ impl Planner {
         Some(Place {
             viewer: viewer.id.0,
             may_send: self.directory.acts_for(viewer.id, owner.id),
-            // there is no other owner who could deal with them
+            // These accounts have no personal owner who could manage their private events.
             sees_all: access == Access::Own && (is_unmanned(owner) || owner.is_public()),
             ..self.foreign(Place::own(owner.id, folder, all), access)
         })
     }
 
-    /// A folder as somebody else than its owner sees it.
+    /// Converts the owner's view of a folder into that of another user with `access`.
     pub fn foreign(&self, own: Place, access: Access) -> Place {
         let slug = format!("{SHARED}{}", own.folder.id.0);
         let mut place =
@@ -84,7 +86,8 @@ impl Planner {
         place
     }
 
-    /// Takes a folder of somebody else out of the viewer's home. What is shared with others too stays theirs.
+    /// Removes another account's folder from the viewer's home. Shares that also apply to other
+    /// users are kept.
     pub async fn unmount(&self, viewer: &Arc<Account>, place: &Place) -> Result<(), Fault> {
         let (me, owner, folder) = (viewer.id, place.owner, place.folder.id.0);
         let change = |change: Change| self.directory.change(Actor::Account(me), change);
@@ -103,7 +106,7 @@ impl Planner {
         Ok(())
     }
 
-    /// Gives people rights to a folder, or takes them away.
+    /// Grants or revokes access to a folder.
     pub async fn share(
         &self,
         viewer: &Arc<Account>,
@@ -118,7 +121,7 @@ impl Planner {
             known.retain(|other| *other != id);
             known.extend(access.map(|_| id));
             changes.push(Share::set(owner, folder, id, access));
-            // who is invited anew sees it again, whatever he did with it before
+            // A newly invited user sees the folder again, even after unsubscribing from it earlier.
             if access.is_some() && !before.contains(&id) && self.directory.account(id).is_some() {
                 changes.push(Share::subscribe(id, owner, folder, None));
             }
@@ -129,7 +132,7 @@ impl Planner {
         Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
     }
 
-    /// Removes a whole folder. Of somebody else's it only goes from the viewer's own home.
+    /// Deletes a folder. A folder of another account is only removed from the viewer's home.
     pub async fn discard(&self, viewer: &Arc<Account>, place: &Place) -> Result<(), Fault> {
         let (owner, folder) = (place.owner, place.folder.id);
         if place.access.is_some() {

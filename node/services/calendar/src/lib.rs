@@ -1,5 +1,8 @@
-//! Calendars, tasks, notes and contacts in the store, for every protocol that serves them: who sees and changes what, the invitations
-//! that go out with a change, rooms, busy times and the company's address book.
+//! The calendar service: stores events, tasks, notes and contacts for every protocol that serves
+//! them.
+//!
+//! It implements access control, scheduling messages, resource booking, free/busy lookups and the
+//! global address list.
 #![forbid(unsafe_code)]
 
 mod busy;
@@ -33,25 +36,24 @@ pub use rooms::is_left_over;
 pub use stamps::modified;
 pub use work::{LIGHT, are_light, is_light};
 
-/// One for each node.
+/// The calendar service. Each node has one instance.
 pub struct Planner {
-    /// Who is in the domain, and what is shared with whom.
+    /// The directory, which holds accounts and shares.
     pub directory: Directory,
-    /// Where calendars and address books are.
+    /// The stores that hold calendars and address books.
     pub stores: Stores,
-    /// Clock and randomness.
+    /// The clock and the random number generator.
     pub env: Environment,
-    /// What this host calls itself.
+    /// The host name of this node.
     pub host: String,
-    /// Time zones, with the one that counts where a calendar names none.
+    /// The time zones, with the default for calendars that specify none.
     pub zones: Zones,
-    /// Whether somebody may write to so many people outside.
+    /// Decides whether an account may send scheduling messages to external recipients.
     pub may_write: MayWrite,
-    /// What all requests have in common.
     pub memory: Memory,
 }
 
-/// What is remembered from one request to the next, and the threads that they take turns at.
+/// The caches and worker permits that all requests share.
 #[derive(Default)]
 pub struct Memory {
     times: busy::Times,
@@ -61,22 +63,24 @@ pub struct Memory {
     removals: stamps::Removals,
 }
 
-/// Whether somebody may write to these addresses with an invitation; the error says why not.
+/// Checks whether an account may send a scheduling message to these addresses. The error is the
+/// reason for the refusal.
 pub type MayWrite =
     Box<dyn Fn(Arc<Account>, Vec<String>) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 impl Planner {
-    /// Seconds since the Unix epoch.
+    /// Returns the current time in seconds since the Unix epoch.
     pub fn now(&self) -> i64 {
         i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0)
     }
 
-    /// All addresses of an account, in small letters.
+    /// Returns all addresses of an account, in lower case.
     pub fn addresses(&self, account: AccountId) -> Vec<String> {
         self.directory.addresses_of(account).iter().map(|one| one.to_lowercase()).collect()
     }
 
-    /// Which of the people in an event are this account: events name it by whatever address their writer knew.
+    /// Returns the participant addresses in `calendars` that belong to an account. An event can
+    /// name the account by any address that its author knew.
     pub fn addresses_in(&self, account: AccountId, calendars: &[&Calendar<'_>]) -> Vec<String> {
         let named = calendars.iter().flat_map(|calendar| itip::people(calendar));
         self.directory.own_among(account, named)

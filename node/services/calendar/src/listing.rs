@@ -1,4 +1,4 @@
-//! What the cards of an address book are found by, kept at hand for whoever types a name.
+//! Caches the searchable text of an address book's cards, for autocompletion.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -8,18 +8,17 @@ use posthouse_store::{FolderId, ObjectId, Which};
 
 use crate::{Fault, Place, Planner};
 
-/// Most cards that are remembered.
 const MAX: usize = 200_000;
 
-/// The cards of an address book, in the order of their names.
+/// The searchable text of an address book's cards, sorted by display name.
 pub type Listed = Arc<Vec<(ObjectId, Words)>>;
 
-/// Each with the state of its folder.
+/// The index of each folder, with the folder state from which it was built.
 #[derive(Default)]
 pub(crate) struct Lists(Mutex<HashMap<FolderId, (String, Listed)>>);
 
 impl Planner {
-    /// Reads the cards only if one of them has changed.
+    /// Returns the index of an address book. The cards are read only if the folder has changed.
     pub async fn listed(self: &Arc<Self>, place: &Place) -> Result<Listed, Fault> {
         let (folder, state) =
             (&place.folder, format!("{}-{}", place.folder.validity, place.folder.modseq));

@@ -1,4 +1,4 @@
-//! A calendar or an address book as somebody sees it.
+//! A calendar or address book as a particular user sees it.
 
 use bytes::Bytes;
 use posthouse_directory::{Access, AccountId};
@@ -8,39 +8,38 @@ use uuid::Uuid;
 
 use crate::Fault;
 
-/// Paths of shared folders begin so; the folder's number follows.
+/// The slug of a shared folder is this prefix followed by the folder ID.
 pub const SHARED: &str = "shared-";
 
-/// What others see of a private event.
+/// The summary that other users see for a private event.
 const BUSY: &str = "Busy";
 
-/// A folder as somebody sees it.
+/// A folder, together with one viewer's access to it.
 #[derive(Clone, Debug)]
 pub struct Place {
-    /// Whose it is.
     pub owner: AccountId,
-    /// In whose home it is seen.
+    /// The user in whose home the folder appears.
     pub viewer: Uuid,
-    /// Last part of its path for this viewer.
+    /// The last segment of the folder's path for this viewer.
     pub slug: String,
-    /// What the store says of it.
+    /// The folder's record in the store.
     pub folder: ObjectFolder,
-    /// `None`: it is the viewer's own.
+    /// The granted access, or `None` if the viewer is the owner.
     pub access: Option<Access>,
-    /// The viewer writes in the owner's name.
+    /// Whether the viewer may send on behalf of the owner.
     pub may_send: bool,
-    /// The viewer sees private events.
+    /// Whether the viewer may read private events.
     pub sees_all: bool,
-    /// The owner's other calendars.
     pub others: Vec<FolderId>,
-    /// Makes the names of events for whoever may only see when they are.
+    /// For free/busy access, the key with which resource names are hashed.
     pub veil: Option<[u8; 32]>,
-    /// For the same viewer, the addresses of the owner: what that one has declined takes no time.
+    /// For free/busy access, the owner's addresses. Events that the owner has declined count as
+    /// free.
     pub(crate) addresses: Vec<String>,
 }
 
 impl Place {
-    /// A folder as its owner sees it, who has all of these.
+    /// Returns the owner's view of `folder`. `all` lists all of the owner's folders.
     pub fn own(owner: AccountId, folder: &ObjectFolder, all: &[ObjectFolder]) -> Self {
         let is_other =
             |one: &&ObjectFolder| one.purpose == FolderUse::Calendar && one.id != folder.id;
@@ -58,7 +57,8 @@ impl Place {
         }
     }
 
-    /// Tells what one viewer gets from what another one does, or the same one with other rights: programs fetch it anew then.
+    /// Returns the suffix of ETags and sync tokens for the viewer's access level. Clients therefore
+    /// fetch everything again when their access changes.
     pub fn mark(&self) -> &'static str {
         match self.access {
             None => "",
@@ -69,21 +69,22 @@ impl Place {
         }
     }
 
-    /// The name that the viewer knows an object by. Most programs make names of UIDs, and some make those of titles.
+    /// Returns the resource name that the viewer sees. Most clients derive names from UIDs, and
+    /// some derive UIDs from titles.
     pub fn name_of(&self, name: &str) -> String {
         let Some(veil) = &self.veil else { return name.to_owned() };
         let hash = blake3::keyed_hash(veil, name.as_bytes()).to_hex();
         format!("{}.ics", hash.get(..32).unwrap_or_default())
     }
 
-    /// Whether the viewer knows of an object.
+    /// Returns whether an object is listed for the viewer.
     pub fn shows(&self, object: &Object) -> bool {
         let Facts { kind, flags, .. } = &object.row.facts;
         let takes_time = flags & (Facts::TRANSPARENT | Facts::OVER) == 0;
         self.veil.is_none() || *kind == ObjectKind::Event && takes_time
     }
 
-    /// The text of an object as the viewer may see it.
+    /// Returns the content of an object, redacted for the viewer.
     pub fn seen(&self, object: &Object) -> Bytes {
         let (text, flags) = (object.content.clone().unwrap_or_default(), object.row.facts.flags);
         let is_hidden = self.hides(object);
@@ -104,37 +105,37 @@ impl Place {
         .into()
     }
 
-    /// Where it is.
+    /// Returns the mailbox that contains the folder.
     pub fn mailbox(&self) -> MailboxId {
         MailboxId(self.owner.0)
     }
 
-    /// The state of the folder, for whoever wants to know what changed since.
+    /// Returns the current sync token of the folder.
     pub fn token(&self) -> String {
         format!("{}{}", self.token_start(), self.folder.modseq)
     }
 
-    /// What all of its states begin with.
+    /// Returns the prefix that all sync tokens of this view share.
     pub fn token_start(&self) -> String {
         format!("urn:posthouse:sync:{}-{}{}-", self.folder.id.0, self.folder.validity, self.mark())
     }
 
-    /// Whether it is an address book.
     pub fn is_cards(&self) -> bool {
         self.folder.purpose == FolderUse::Contacts
     }
 
-    /// Whether the viewer may do so much.
+    /// Returns whether the viewer has at least this access.
     pub fn allows(&self, access: Access) -> bool {
         self.access.is_none_or(|own| own >= access)
     }
 
-    /// Whether an object is private, and somebody else's.
+    /// Returns whether an object is private and the viewer may not read it.
     pub fn hides(&self, object: &Object) -> bool {
         !self.sees_all && object.row.facts.flags & Facts::PRIVATE != 0
     }
 
-    /// Refuses to change such a one: whoever cannot see it would change it blindly.
+    /// Rejects changes to a redacted object, whose content the viewer would overwrite without
+    /// seeing it.
     pub fn check_change(&self, object: &Object) -> Result<(), Fault> {
         if self.hides(object) { Err(Fault::Private(object.row.name.clone())) } else { Ok(()) }
     }

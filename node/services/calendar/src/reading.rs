@@ -1,4 +1,4 @@
-//! Asking the store.
+//! Reads folders and objects from the store.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use posthouse_store::{MailboxId, Object, ObjectFolder, Request, Response, Which}
 use crate::{Fault, Place, Planner, are_light, property};
 
 impl Planner {
-    /// Asks the store of a mailbox.
+    /// Sends a request to a mailbox's store, and converts a refusal into an error.
     pub async fn ask(&self, request: Request) -> Result<Response, Fault> {
         match self.stores.request(request).await? {
             Response::Refused(refusal) => Err(refusal.into()),
@@ -16,7 +16,7 @@ impl Planner {
         }
     }
 
-    /// Somebody's folders, with what a viewer has said of them.
+    /// Returns the folders of a mailbox, including the viewer's personal properties.
     pub async fn folders(
         &self,
         owner: MailboxId,
@@ -28,14 +28,15 @@ impl Planner {
         }
     }
 
-    /// The zones for a calendar: its own one counts where an event names none.
+    /// Returns the time zones for a calendar, with the calendar's own zone as the default.
     pub fn zones_of(&self, place: &Place) -> Zones {
         let said = |name| property::text(&place.folder, name);
         let named = said(property::ZONE_NAME).or_else(|| said(property::ZONE));
         named.and_then(|zone| self.zones.at(&zone)).unwrap_or_else(|| self.zones.clone())
     }
 
-    /// Goes through objects of a folder that the viewer knows of, portion by portion, with their bytes if `content`.
+    /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.
+    /// The objects include their content if `content` is set.
     pub async fn objects<S: Send + 'static, E: From<Fault> + Send + 'static>(
         self: &Arc<Self>,
         place: &Place,
@@ -58,7 +59,7 @@ impl Planner {
         Ok(state)
     }
 
-    /// Some of them, and the name after which there are more.
+    /// Returns one batch of visible objects and, if more remain, the name after which to continue.
     pub async fn portion(
         &self,
         place: &Place,

@@ -1,4 +1,5 @@
-//! Who writes into the calendar of a room books it: by hand nobody gets it twice either.
+//! Conflict checks for direct writes to a resource's calendar, so that a manual booking cannot
+//! double-book the resource either.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use posthouse_store::{Facts, ObjectKind, Which};
 
 use crate::{Fault, Place, Planner, folders::is_room};
 
-/// Whether a booking is that of somebody who is gone. A room passes over those.
+/// Returns whether the organizer of a booking is a local address that does not exist any more.
+/// Resources ignore such bookings.
 pub fn is_left_over(directory: &Directory, booked: &Calendar<'_>) -> bool {
     let organizer = booked.items().find_map(|item| address(item.first("ORGANIZER")?));
     organizer.is_some_and(|organizer| {
@@ -24,13 +26,14 @@ pub fn is_left_over(directory: &Directory, booked: &Calendar<'_>) -> bool {
 }
 
 impl Planner {
-    /// Whether it is the calendar of a room.
+    /// Returns whether the folder belongs to a room or another resource.
     pub fn is_of_room(&self, place: &Place) -> bool {
         place.access.is_some()
             && self.directory.account(place.owner).is_some_and(|one| is_room(&one))
     }
 
-    /// Refuses an event that meets another one of the room. That holds for as long as its calendar is as `place` has it.
+    /// Rejects an event that conflicts with another booking of the resource. The result is valid
+    /// only while the calendar is in the state that `view` records.
     pub async fn check_booking(
         self: &Arc<Self>,
         place: &Place,
@@ -58,7 +61,7 @@ impl Planner {
                 why @ (Answer::Taken { .. } | Answer::TooMany) => {
                     Err(Fault::Taken(why.to_string()))
                 }
-                // who looks after it knows how far ahead it may be had
+                // The booking window does not apply to those who manage the resource.
                 Answer::Accepted | Answer::TooFar { .. } | Answer::Over => Ok(()),
             }
         };

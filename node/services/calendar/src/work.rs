@@ -1,4 +1,5 @@
-//! Reading and expanding calendars takes processor time. Much of it is done on a few threads of its own, so that mail never waits for it.
+//! Runs CPU-intensive parsing and recurrence expansion on a limited number of blocking threads, so
+//! that it never delays mail.
 
 use std::sync::Arc;
 
@@ -7,26 +8,28 @@ use tokio::sync::Semaphore;
 
 use crate::{Fault, Planner};
 
-/// Most bytes that are read in place: handing them to a thread would take longer.
+/// The maximum number of bytes that are processed inline. Handing such small work to a thread would
+/// take longer than doing it.
 pub const LIGHT: usize = 16 << 10;
 
-/// Turns at those threads.
+/// The permits that limit concurrent work on blocking threads.
 pub(crate) struct Turns(Arc<Semaphore>);
 
 impl Default for Turns {
     fn default() -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        // never one alone: a single long request would stop all calendars
+        // There are at least two permits, so that one slow request cannot block all calendars.
         Self(Arc::new(Semaphore::new((cores / 2).max(2))))
     }
 }
 
-/// Whether a text is soon dealt with. A rule of a few letters may have thousands of dates.
+/// Returns whether data is cheap enough to process inline. A rule of a few characters can have
+/// thousands of instances.
 pub fn is_light(text: &[u8]) -> bool {
     text.len() <= LIGHT && !text.windows(4).any(|word| word.eq_ignore_ascii_case(b"RULE"))
 }
 
-/// The same for objects of a store.
+/// Returns whether stored objects are cheap enough to process inline.
 pub fn are_light<'a>(objects: impl IntoIterator<Item = &'a Object>) -> bool {
     let weight = |object: &Object| match &object.content {
         Some(_) if object.row.facts.flags & Facts::RECURRING != 0 => LIGHT + 1,
@@ -37,7 +40,8 @@ pub fn are_light<'a>(objects: impl IntoIterator<Item = &'a Object>) -> bool {
 }
 
 impl Planner {
-    /// Does work in place if it is light, and else when it is its turn.
+    /// Runs `work` inline if it is cheap, and otherwise on a blocking thread as soon as a permit is
+    /// available.
     pub async fn work<T: Send + 'static, E: From<Fault> + Send + 'static>(
         self: &Arc<Self>,
         is_light: bool,
@@ -49,7 +53,7 @@ impl Planner {
         let turn = self.memory.turns.0.clone().acquire_owned().await;
         let (turn, context) =
             (turn.map_err(|error| Fault::Later(error.to_string()))?, self.clone());
-        // the turn lasts as long as the work, also if the client has gone
+        // The permit is held until the work ends, even if the client has disconnected.
         let work = move || {
             let _turn = turn;
             work(&context)

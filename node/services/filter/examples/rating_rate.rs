@@ -1,7 +1,9 @@
-//! How much good mail the rating calls spam, and how much spam it misses: `rating_rate FOLDER`, of which all paths with `spam` in them hold
-//! spam and all others good mail, a message in each `.txt` or `.eml`.
+//! Measures the false positive and false negative rates of the spam score: `rating_rate FOLDER`.
+//! Directories with `spam-` in their path contain spam, and all others contain ham. Each `.txt` or
+//! `.eml` file is one message.
 //!
-//! Who has sent a message cannot be known of old mail, and no list is asked: what is measured is the look of a message and its words.
+//! The senders of old mail cannot be authenticated and no DNSBL is queried, so only the content
+//! rules and the Bayes classifier are measured.
 
 use std::{collections::HashSet, fs, path::Path, time::Instant};
 
@@ -33,7 +35,7 @@ fn read(folder: &Path, seen: &mut HashSet<blake3::Hash>, into: &mut Vec<Mail>) {
     }
 }
 
-/// Another order in each round, the same in each run.
+/// Returns the samples in an order that differs between rounds but is the same in every run.
 fn mixed(all: &[Mail], round: u64) -> Vec<&Mail> {
     let mut mixed: Vec<_> = all.iter().enumerate().collect();
     mixed.sort_by_cached_key(|(at, _)| {
@@ -42,7 +44,7 @@ fn mixed(all: &[Mail], round: u64) -> Vec<&Mail> {
     mixed.into_iter().map(|(_, mail)| mail).collect()
 }
 
-/// Whether the whole rating puts it into Junk.
+/// Returns whether the total spam score reaches the junk threshold.
 fn is_junk(mail: &Mail, words: Option<f64>) -> bool {
     let connection = Connection {
         client: [192, 0, 2, 1].into(),
@@ -58,7 +60,8 @@ fn is_junk(mail: &Mail, words: Option<f64>) -> bool {
     reasons.iter().map(|reason| reason.points).sum::<i32>() >= JUNK
 }
 
-/// Learns so many of each kind (all: of the first share), and judges others.
+/// Trains on the first `share` of the samples, up to `limits` messages per class, and classifies
+/// the rest.
 fn round(all: &[&Mail], share: f64, most: [usize; 2]) -> [[[usize; 2]; 3]; 2] {
     let (learn, test) = all.split_at((all.len() as f64 * share) as usize);
     let mut learnt = Learnt::default();
@@ -69,7 +72,8 @@ fn round(all: &[&Mail], share: f64, most: [usize; 2]) -> [[[usize; 2]; 3]; 2] {
             mail.words.iter().for_each(|word| learnt.counts[*word as usize][kind] += 1);
         }
     }
-    // of good mail and spam: by words, by the rating, by the rating without words; how many are called spam, and of how many
+    // For ham and for spam, by Bayes alone, by the spam score and by the score without Bayes: the
+    // number flagged as spam and the total.
     let mut called = [[[0; 2]; 3]; 2];
     for mail in test {
         let odds = judge(&learnt, &mail.words);

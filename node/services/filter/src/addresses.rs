@@ -1,8 +1,9 @@
-//! Which addresses are inside, and which on the Internet.
+//! Distinguishes internal IP addresses from public ones.
 
 use std::net::IpAddr;
 
-/// Loopback, private and link-local addresses: the company's own devices.
+/// Returns whether the address is a loopback, private or link-local address, and so belongs to the
+/// organisation's own network.
 pub fn is_own(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
@@ -10,19 +11,21 @@ pub fn is_own(address: IpAddr) -> bool {
     }
 }
 
-/// Whether an address can belong to somebody on the Internet: what strangers name is never looked for inside.
+/// Returns whether the address is routable on the Internet. Hosts that untrusted parties name are
+/// only ever contacted at such addresses.
 pub fn is_public(address: IpAddr) -> bool {
     let address = address.to_canonical();
     let special = match address {
         IpAddr::V4(v4) => {
             let [a, b, ..] = v4.octets();
-            // nobody, shared by providers, tests and what is not given out
+            // These are the unspecified, carrier-grade NAT, benchmarking, multicast and reserved
+            // ranges.
             a == 0
                 || a == 100 && (64..128).contains(&b)
                 || a == 198 && (18..20).contains(&b)
                 || a >= 224
         }
-        // mapped, translated and tunnelled forms of IPv4 addresses, and what is not given out
+        // This covers mapped, translated and tunnelled IPv4 addresses, and unallocated ranges.
         IpAddr::V6(v6) => {
             let [a, b, ..] = v6.segments();
             a & 0xe000 != 0x2000 || a == 0x2002 || a == 0x2001 && b == 0

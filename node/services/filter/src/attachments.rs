@@ -1,7 +1,9 @@
-//! What is attached, by its content: files within archives, attached messages, Office files and `winmail.dat` too.
+//! Classifies attachments by content, including files inside archives, attached messages, Office
+//! files and `winmail.dat`.
 //!
-//! Name, declared type and first bytes are three answers, and the worst counts. All limits hold for one message together: what lies beyond
-//! is [`Kind::Unchecked`], which is a result of its own.
+//! The file name, the declared media type and the leading bytes are checked separately, and the
+//! most dangerous result applies. All limits apply to the message as a whole. Content beyond a
+//! limit is reported as [`AttachmentKind::Unchecked`].
 
 mod archive;
 mod content;
@@ -17,40 +19,41 @@ use std::{
 
 use posthouse_mime::{Header, Part, Structure, quoted_printable};
 
-/// Deepest nesting of archives.
+/// Maximum nesting depth of archives.
 const MAX_DEPTH: usize = 5;
-/// Most files of a message.
+/// Maximum number of files that are inspected in one message.
 const MAX_FILES: usize = 1_000;
-/// Most bytes that are unpacked of a message.
+/// Maximum number of bytes that are unpacked from one message.
 const MAX_BYTES: u64 = 200 << 20;
-/// Longest work on a message.
+/// Maximum time spent on one message.
 const MAX_TIME: Duration = Duration::from_secs(5);
-/// Longest name that is kept, in characters.
+/// Maximum length of a reported file name, in characters.
 const MAX_NAME: usize = 255;
 /// Maximum number of Content-Type and Content-Disposition fields that are read in one part.
 const MAX_FIELDS: usize = 8;
 /// The name under which skipped parts are reported, since their file names are unknown.
 const SKIPPED: &str = "MIME parts";
 
-/// What a file is, the more harmful the later.
+/// The class of an attached file, in ascending order of risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Nothing of the kinds below.
+    /// None of the other classes.
     Other,
-    /// A page of HTML, which may ask for passwords.
+    /// An HTML page, which may be used for phishing.
     Page,
-    /// It could not be looked at: damaged, of an unknown packing, or beyond a limit.
+    /// A file that could not be inspected because it is damaged, uses an unsupported archive format
+    /// or exceeds a limit.
     Unchecked,
-    /// An archive or a document that needs a password.
+    /// A password-protected archive or document.
     Encrypted,
     /// An Office file with macros.
     Macros,
-    /// A program, a script, or what starts one.
+    /// An executable, a script, or a file that launches one.
     Program,
 }
 
 impl Kind {
-    /// Those that something is done about, as rules name them.
+    /// The classes that rules can act on, with the names that rules use for them.
     pub const NAMED: &[(&str, Self)] = &[
         ("program", Self::Program),
         ("macros", Self::Macros),
@@ -59,13 +62,13 @@ impl Kind {
         ("page", Self::Page),
     ];
 
-    /// The one of a name.
+    /// Returns the class with this name, ignoring case.
     pub fn named(name: &str) -> Option<Self> {
         let found = Self::NAMED.iter().find(|(one, _)| one.eq_ignore_ascii_case(name.trim()));
         found.map(|(_, kind)| *kind)
     }
 
-    /// Its name.
+    /// Returns the name that rules use for the class.
     pub fn word(self) -> &'static str {
         Self::NAMED.iter().find(|(_, kind)| *kind == self).map_or("other", |(name, _)| name)
     }
@@ -74,13 +77,13 @@ impl Kind {
 /// An attached file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// As a person reads it; within an archive behind the archive's name.
+    /// The decoded file name. For a file inside an archive, the archive's name precedes it.
     pub name: String,
-    /// What it is.
     pub kind: Kind,
 }
 
-/// All files of a message that are of some kind. Blocks for [`MAX_TIME`] at most.
+/// Returns every attachment whose class is not [`AttachmentKind::Other`]. Blocks for at most
+/// [`MAX_TIME`].
 pub fn look(message: &[u8]) -> Vec<File> {
     let mut look =
         Look { files: Vec::new(), seen: 0, bytes: MAX_BYTES, until: Instant::now() + MAX_TIME };
@@ -91,7 +94,7 @@ pub fn look(message: &[u8]) -> Vec<File> {
 struct Look {
     files: Vec<File>,
     seen: usize,
-    /// That may still be unpacked.
+    /// The number of bytes that may still be unpacked.
     bytes: u64,
     until: Instant,
 }
@@ -144,7 +147,7 @@ impl Look {
         self.file(&within(outer, &name), &decoded(body, &part.encoding), known, depth);
     }
 
-    /// Looks at a file and into it.
+    /// Classifies a file and, if it is a container, the files inside it.
     fn file(&mut self, name: &str, bytes: &[u8], known: Kind, depth: usize) {
         self.seen += 1;
         if self.seen > MAX_FILES || Instant::now() > self.until {
@@ -180,7 +183,7 @@ impl Look {
         }
     }
 
-    /// Takes bytes that are unpacked from what may be; `None`: too many.
+    /// Deducts unpacked bytes from the budget. Returns `None` if they exceed it.
     fn afford(&mut self, bytes: usize) -> Option<()> {
         self.bytes = self.bytes.checked_sub(bytes as u64)?;
         Some(())
@@ -197,7 +200,7 @@ fn declared(part: &Part) -> Kind {
     kinds.fold(names::of_type(&part.kind, &part.subtype), Kind::max)
 }
 
-/// The values of all fields of a name, in lower case.
+/// Returns the values of all header fields with this name, in lower case.
 fn values(header: &Header<'_>, name: &str) -> impl Iterator<Item = String> {
     header.all(name).map(|field| header.text(&field).to_ascii_lowercase())
 }
@@ -211,7 +214,7 @@ fn has_two_boundaries(header: &Header<'_>) -> bool {
     differ(values(header, "Content-Type").filter(|value| value.contains("boundary")))
 }
 
-/// The name of a file within another one.
+/// Returns the reported name of a file inside the container `outer`.
 fn within(outer: &str, name: &str) -> String {
     if outer.is_empty() { name.to_owned() } else { format!("{outer}: {name}") }
 }
@@ -224,7 +227,8 @@ fn decoded<'a>(body: &'a [u8], encoding: &str) -> Cow<'a, [u8]> {
     }
 }
 
-/// Base64 as mail programs read it: what is none of its letters is passed over, and it may go on behind a `=`.
+/// Decodes base64 as mail clients do: characters outside the alphabet are skipped, and data may
+/// continue after `=`.
 fn base64(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len() / 4 * 3);
     let (mut bits, mut count) = (0_u32, 0);

@@ -1,4 +1,5 @@
-//! What the fuzzer and the tests with mutated input both try, and what must hold for any input.
+//! Entry points shared by the fuzzer and the mutation tests, with the invariants that must hold for
+//! any input.
 
 use std::io::Cursor;
 
@@ -14,7 +15,7 @@ use crate::{
     words,
 };
 
-/// A report on who sends for a domain.
+/// A sample DMARC aggregate report.
 pub const DMARC: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_name>big.test</org_name><email>a@big.test</email>\
 <report_id>7</report_id><date_range><begin>1000</begin><end>2000</end></date_range></report_metadata>\
 <policy_published><domain>us.test</domain><p>none</p></policy_published>\
@@ -23,12 +24,12 @@ pub const DMARC: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_
 <record><row><source_ip>198.51.100.9</source_ip><count>3</count><policy_evaluated><disposition>none</disposition><dkim>fail</dkim><spf>fail</spf></policy_evaluated></row>\
 <identifiers><header_from>us.test</header_from></identifiers><auth_results></auth_results></record></feedback>";
 
-/// A report on encrypted connections.
+/// A sample SMTP TLS report.
 pub const TLS: &str = "{\"organization-name\":\"big.test\",\"date-range\":{\"start-datetime\":\"2026-12-23T00:00:00Z\",\"end-datetime\":\"2026-12-23T23:59:59Z\"},\
 \"contact-info\":\"a@big.test\",\"report-id\":\"8\",\"policies\":[{\"policy\":{\"policy-type\":\"sts\",\"policy-string\":[],\"policy-domain\":\"us.test\",\"mx-host\":[\"mail.us.test\"]},\
 \"summary\":{\"total-successful-session-count\":9,\"total-failure-session-count\":1},\"failure-details\":[{\"result-type\":\"certificate-expired\",\"receiving-mx-hostname\":\"mail.us.test\",\"failed-session-count\":1}]}]}";
 
-/// Messages to begin with.
+/// Returns the seed messages.
 pub fn messages() -> Vec<Vec<u8>> {
     let report = |kind: &str, name: &str, text: &str| {
         format!(
@@ -48,7 +49,8 @@ pub fn messages() -> Vec<Vec<u8>> {
     .to_vec()
 }
 
-/// Any message of a stranger: as it is rated, cut into words, freed of forged fields, and read as a report.
+/// Treats `data` as an inbound message: scores it, tokenises it, strips forged header fields and
+/// parses it as a report.
 pub fn message(data: &[u8]) {
     let client = [192, 0, 2, 1].into();
     let connection = Connection { client, helo: "mx.x.test", host: "us.test", sender: "a@x.test" };
@@ -73,7 +75,7 @@ pub fn message(data: &[u8]) {
     assert!(reports::read(data).is_none_or(|report| report.rows.len() <= reports::MAX_ROWS));
 }
 
-/// Answers to begin with, one of each kind of program.
+/// Seed responses for each scanner protocol.
 pub const ANSWERS: &[&[u8]] = &[
     b"stream: Test.Ill FOUND\0",
     b"ICAP/1.0 200 OK\r\nEncapsulated: req-hdr=0, res-hdr=9\r\n\r\nGET / x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n4\r\nA: b\r\n5;x\r\n\r\n\r\nc\r\n0\r\n\r\n",
@@ -83,7 +85,8 @@ pub const ANSWERS: &[&[u8]] = &[
     b"HTTP/1.1 200 OK\r\n\r\n{\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
 ];
 
-/// Whatever a scanner or a filter answers before it hangs up. Returns how many kinds of them could have meant it.
+/// Treats `data` as everything that a scanner or external filter sends before it disconnects.
+/// Returns the number of protocols in which it is a valid response.
 pub fn answer(data: &[u8]) -> usize {
     let (client, message) = ([192, 0, 2, 1].into(), b"A: b\r\n\r\nc");
     let letter = Letter { client, helo: "x", sender: "", recipients: &[], message };
@@ -106,7 +109,7 @@ pub fn answer(data: &[u8]) -> usize {
     places.unwrap_or_default().into_iter().filter(is_understood).count()
 }
 
-/// So many changed forms of an input, the same ones each time.
+/// Returns `count` deterministic mutations of `seed`.
 pub fn mutated(seed: &[u8], count: u32) -> impl Iterator<Item = Vec<u8>> {
     const PIECES: &[&str] = &[
         "\r\n",

@@ -1,6 +1,8 @@
-//! Learning from what people do with their mail: what they sort, whom they write to, what they answer.
+//! Trains the Bayes classifier from the way users file their mail, and records the addresses that
+//! they write and reply to.
 //!
-//! All of it comes together in one task on each node, and goes into the directory in batches: learning may be lost, mail may not.
+//! One task on each node collects the events and writes them to the directory in batches. Training
+//! data may be lost; mail may not.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -20,67 +22,67 @@ use tokio_util::sync::CancellationToken;
 
 use crate::words::{self, VERSION};
 
-/// What waits to be learnt, at most.
+/// Maximum number of queued training events.
 const QUEUE: usize = 1_000;
-/// How long a batch is gathered.
+/// How long events are collected before a batch is written.
 const GATHERED: Duration = Duration::from_secs(10);
-/// Messages that are learnt from one act of sorting.
+/// Maximum number of messages that are used for training from one move or flag change.
 const MAX_SORTED: usize = 100;
-/// Of what a domain learns in a day, so much may come from one user: a part of so many, or this number.
+/// One user may contribute 1/`USER_SHARE_DIVISOR` of a domain's daily training, or `MIN_USER_QUOTA`
+/// messages if that is more.
 const SHARE: u32 = 5;
 const LEAST_SHARE: u32 = 20;
-/// How long somebody is remembered whom people here have written to.
+/// How long the address of a correspondent is remembered.
 const REMEMBERED: Duration = Duration::from_secs(400 * 24 * 3600);
-/// Name of their space among what the directory keeps for a time.
+/// The ephemeral space of the directory that stores correspondents.
 const KNOWN: &str = "written to";
 const DAY: u64 = 24 * 3600 * 1000;
 
-/// Something to learn from.
 enum Heard {
-    /// A message whose class is known without anybody sorting it.
+    /// A message whose class is known without any user action.
     Message { domain: DomainId, message: Bytes, is_spam: bool },
-    /// Somebody here has written to these addresses.
+    /// Addresses to which a local user has sent mail.
     WrittenTo(Vec<String>),
 }
 
-/// Takes what can be learnt from. Never waits.
+/// The sending end of the training queue. It never blocks, and drops events when the queue is full.
 #[derive(Clone)]
 pub struct Lessons(mpsc::Sender<Heard>);
 
 impl Lessons {
-    /// With what [`run`] works off.
+    /// Creates the queue and the receiver that [`run`] consumes.
     pub fn new() -> (Self, Pending) {
         let (sender, receiver) = mpsc::channel(QUEUE);
         (Self(sender), Pending(receiver))
     }
 
-    /// A message that is spam, or certainly none.
+    /// Queues a message that is known to be spam or ham.
     pub fn message(&self, domain: DomainId, message: Bytes, is_spam: bool) {
         let _ = self.0.try_send(Heard::Message { domain, message, is_spam });
     }
 
-    /// Somebody here has written to them.
+    /// Records that a local user has sent mail to these addresses.
     pub fn written_to(&self, addresses: Vec<String>) {
         let _ = self.0.try_send(Heard::WrittenTo(addresses));
     }
 }
 
-/// What has not been learnt yet.
+/// The receiving end of the training queue.
 pub struct Pending(mpsc::Receiver<Heard>);
 
-/// What learning needs.
+/// The services that training uses.
 #[derive(Clone)]
 pub struct Learning {
-    /// Where it is kept.
+    /// Stores the Bayes tables and the correspondents.
     pub directory: Directory,
-    /// Where messages are.
+    /// Provides the messages.
     pub stores: Stores,
-    /// Clock and threads.
+    /// Provides the clock and the blocking threads.
     pub env: Environment,
 }
 
 impl Learning {
-    /// Messages of a folder, as far as they can be read now.
+    /// Returns those of the given messages that can be read at the moment.
     pub async fn messages(&self, mailbox: MailboxId, folder: FolderId, uids: UidSet) -> Vec<Bytes> {
         let request =
             Request::Items { mailbox, folder, uids, parts: Parts::default(), changed_since: 0 };
@@ -99,7 +101,7 @@ impl Learning {
     }
 }
 
-/// Whether somebody here has written to an address.
+/// Returns whether a local user has sent mail to the address.
 pub fn is_known(directory: &Directory, address: &str) -> bool {
     directory.ephemeral(KNOWN, &key(address)).is_some()
 }
@@ -109,18 +111,19 @@ fn key(address: &str) -> Vec<u8> {
     hash.as_bytes().get(..16).unwrap_or_default().to_vec()
 }
 
-/// Makes the numbers of a domain's words its own. Its id is random, and stays with its table through a restore.
+/// Returns the salt that makes token hashes specific to a domain. The domain id is random, and a
+/// restore preserves it together with the table.
 pub fn salt(domain: DomainId) -> [u8; 32] {
     blake3::derive_key("posthouse words of a domain", domain.0.as_bytes())
 }
 
-/// What a domain learns from a message. Blocks.
+/// Tokenises a message into a training sample for a domain. This function blocks.
 pub fn lesson(domain: DomainId, message: &[u8], is_spam: bool) -> Lesson {
     let words = words::words(message, &salt(domain));
     Lesson { domain, message: identity(message), is_spam, version: VERSION, words }
 }
 
-/// Learns until `stop`.
+/// Processes training events until `stop` is cancelled.
 pub async fn run(parts: Learning, pending: Pending, stop: CancellationToken) {
     let mut sorted = parts.stores.sorted();
     let Pending(mut heard) = pending;
@@ -158,9 +161,9 @@ pub async fn run(parts: Learning, pending: Pending, stop: CancellationToken) {
 
 struct Learner {
     parts: Learning,
-    /// Which day the counts are of.
+    /// The day to which the counts in `by_user` refer.
     day: u64,
-    /// How much each user, and (with nobody) each domain, has taught today.
+    /// The number of samples contributed today by each user and, under `None`, by each domain.
     by_user: HashMap<(DomainId, Option<AccountId>), u32>,
     lessons: Vec<Lesson>,
     known: Vec<Vec<u8>>,
@@ -182,7 +185,9 @@ impl Learner {
         }
     }
 
-    /// Of what comes by itself, only the kind is learnt that is behind: twice as much good mail as spam is the best mix.
+    /// Returns whether automatic training should use a message of this class. Only the class that
+    /// is under-represented is trained, because the best ratio is two ham messages to one spam
+    /// message.
     async fn is_wanted(&self, domain: DomainId, is_spam: bool) -> bool {
         let learnt = self.parts.directory.learnt(domain).await;
         let [good, spam] = learnt.ok().flatten().map(|learnt| learnt.messages).unwrap_or_default();
@@ -194,7 +199,7 @@ impl Learner {
         self.lessons.extend(cut.await.ok());
     }
 
-    /// Somebody has sorted messages.
+    /// Trains on messages that a user has moved or marked.
     async fn sort(&mut self, event: Sorted) {
         let Some(domain) = self.parts.directory.account(AccountId(event.mailbox.0)) else { return };
         let domain = domain.domain;
@@ -209,7 +214,8 @@ impl Learner {
         }
     }
 
-    /// Where the messages are, and whether they are spam to whoever sorted them; `None`: that says nothing.
+    /// Returns the folder that now contains the messages and whether the user regards them as spam,
+    /// or `None` if the action implies neither.
     async fn opinion(&self, event: &Sorted) -> Option<(FolderId, bool)> {
         let (from, to) = match &event.way {
             Way::Marked { folder, is_spam } => return Some((*folder, *is_spam)),
@@ -233,7 +239,8 @@ impl Learner {
         }
     }
 
-    /// One person who moves newsletters away must not decide for everybody.
+    /// Counts one sample against the user's daily quota, and returns false if the quota is used up.
+    /// This prevents one user who files newsletters as junk from deciding for the whole domain.
     fn may_teach(&mut self, domain: DomainId, user: AccountId) -> bool {
         let today = self.parts.env.clock.now().0 / DAY;
         if today != self.day {
@@ -277,7 +284,8 @@ impl Learner {
     }
 }
 
-/// The same for all copies of a message, whatever was written above it on its way.
+/// Returns a digest that is the same for all copies of a message, whatever header fields were
+/// prepended in transit.
 fn identity(message: &[u8]) -> [u8; 16] {
     let header = Header::of(message);
     let id = header.all("Message-ID").next().map(|field| header.text(&field)).unwrap_or_default();
@@ -289,19 +297,19 @@ fn identity(message: &[u8]) -> [u8; 16] {
     first.try_into().unwrap_or_default()
 }
 
-/// What domains have learnt, as mail is compared with it: read again now and then.
+/// A cache of the Bayes table of each domain, for classifying mail.
 #[derive(Default)]
 pub struct Tables(Mutex<HashMap<DomainId, (Duration, Table)>>);
 
 type Table = Option<Arc<Learnt>>;
 
-/// How long a table counts.
+/// How long a cached table is used before it is reloaded.
 const FRESH: Duration = Duration::from_secs(60);
-/// Most tables in memory, of 1 MiB each.
+/// Maximum number of cached tables, each of which takes 1 MiB.
 const MAX_TABLES: usize = 16;
 
 impl Tables {
-    /// What a domain has learnt. `now` is the time of a clock that never goes back.
+    /// Returns the Bayes table of a domain. `now` must come from a monotonic clock.
     pub async fn of(&self, directory: &Directory, domain: DomainId, now: Duration) -> Table {
         let known = self.0.lock().get(&domain).cloned();
         if let Some((at, learnt)) = known

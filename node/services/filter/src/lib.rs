@@ -1,21 +1,22 @@
-//! Whether a message is wanted: who it is from, what is in it, what it looks like. Verdicts, no deliveries.
+//! Filters mail by sender authentication, content and spam score. This crate returns verdicts and
+//! delivers nothing.
 //!
-//! | module | what |
+//! | module | purpose |
 //! | --- | --- |
-//! | [`sender`] | SPF, DKIM, DMARC |
-//! | [`results`] | what of it is written into the message, and what strangers may not write |
-//! | [`attachments`] | kinds of files by their content, within archives too |
-//! | [`lists`] | DNS lists |
-//! | [`reports`] | what other servers report about us |
-//! | [`scan`] | virus scanners and filters of others |
-//! | [`lessons`] | learning from what people sort |
-//! | [`words`] | what a domain has learnt to be spam |
-//! | [`rating`] | the rules, each with its weight and a sentence |
-//! | [`rules`] | lists of senders, rules of the administrator and of the users |
-//! | [`sign`] | signing our own mail |
-//! | [`verdict`] | what becomes of the message |
-//! | [`noted`] | what of all that a reader is told |
-//! | [`addresses`] | which addresses are inside |
+//! | [`sender_auth`] | SPF, DKIM and DMARC verification |
+//! | [`auth_results`] | `Authentication-Results`, and removal of forged header fields |
+//! | [`attachments`] | attachment classification by content, including inside archives |
+//! | [`dnsbl`] | DNS block lists |
+//! | [`reports`] | DMARC and TLS reports from other servers |
+//! | [`scan`] | external virus scanners and spam filters |
+//! | [`bayes_training`] | training from the way users file their mail |
+//! | [`bayes`] | the per-domain Bayes classifier |
+//! | [`spam_score`] | scoring rules, each with a weight and a description |
+//! | [`rules`] | allow and block lists, administrator rules and Sieve |
+//! | [`dkim`] | DKIM signing of outbound mail |
+//! | [`verdict`] | the final decision for a message |
+//! | [`verdict_header`] | reading the verdict back from a delivered message |
+//! | [`addresses`] | private and public IP addresses |
 #![forbid(unsafe_code)]
 
 pub mod addresses;

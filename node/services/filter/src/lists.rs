@@ -1,7 +1,8 @@
-//! DNS lists (RFC 5782) of addresses and domains that send spam.
+//! DNS block lists (DNSBLs, RFC 5782) of IP addresses and domains that send spam.
 //!
-//! A list counts only while it works: every hour it is asked for what it must have and what it must not have. Some that were given up list
-//! everybody, and many answer "ask me otherwise" with a code that looks like a hit.
+//! A list is used only while it passes an hourly health check, which queries one entry that must be
+//! listed and one that must not. Some defunct lists report every address as listed, and many lists
+//! refuse a query with a return code that resembles a hit.
 
 use std::{
     collections::HashMap,
@@ -17,22 +18,22 @@ use hickory_resolver::{
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-/// How long it counts that a list works, or does not.
+/// How long the result of a health check remains valid.
 const TESTED: Duration = Duration::from_secs(3600);
-/// Most hosts of links that are asked for.
+/// Maximum number of link hosts that are looked up.
 const MAX_HOSTS: usize = 20;
 
-/// What a list is of.
+/// The kind of entry that a DNSBL contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Of {
-    /// Addresses of clients.
+    /// Client IP addresses.
     Addresses,
-    /// Domains that links lead to.
+    /// Domains that links point to.
     Domains,
 }
 
 impl Of {
-    /// What every list has, and what none has.
+    /// Returns the test entry that every list must contain, and the one that no list may contain.
     const fn tests(self) -> (&'static str, &'static str) {
         match self {
             Self::Addresses => ("2.0.0.127", "1.0.0.127"),
@@ -41,24 +42,24 @@ impl Of {
     }
 }
 
-/// What an answer says.
+/// The result of a DNSBL lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
     Listed,
     NotListed,
-    /// Codes of errors, other addresses, or silence.
+    /// An error code, an unexpected address, or no response.
     Nothing,
 }
 
-/// Why a list is not believed at the moment; `None`: it works.
+/// The reason why a list is currently ignored, or `None` if it is healthy.
 type Health = Option<String>;
 
-/// What is known of the lists.
+/// Queries DNSBLs and caches the health of each.
 #[derive(Default)]
 pub struct Lists(Mutex<HashMap<String, (Instant, Health)>>);
 
 impl Lists {
-    /// Which of the lists have an address.
+    /// Returns the zones that list the client's address.
     pub async fn address(
         &self,
         dns: &TokioResolver,
@@ -73,7 +74,7 @@ impl Lists {
         listed.map(|(zone, _)| zone.clone()).collect()
     }
 
-    /// Which hosts of links are on one of the lists.
+    /// Returns the link hosts that at least one of the zones lists.
     pub async fn hosts(
         &self,
         dns: &TokioResolver,
@@ -126,7 +127,7 @@ impl Lists {
             },
         };
         if Instant::now() >= until {
-            // too late to tell
+            // The deadline has passed, so the result is inconclusive and is not cached.
             return false;
         }
         if let Some(why) = health {
@@ -138,7 +139,7 @@ impl Lists {
         works
     }
 
-    /// Lists that do not work, and why.
+    /// Returns the zones that failed their health check, each with the reason.
     pub fn problems(&self) -> Vec<(String, String)> {
         let known = self.0.lock();
         known.iter().filter_map(|(zone, (_, why))| Some((zone.clone(), why.clone()?))).collect()
@@ -160,7 +161,8 @@ async fn lookup(dns: &TokioResolver, name: &str, zone: &str, until: Instant) -> 
     }
 }
 
-/// Only codes that lists use for hits count.
+/// Interprets the return codes of a lookup. Only the codes that lists use for listings count as
+/// hits.
 fn read(codes: impl Iterator<Item = Ipv4Addr>) -> Answer {
     let is_hit = |code: Ipv4Addr| {
         let [a, b, _, d] = code.octets();
@@ -169,7 +171,7 @@ fn read(codes: impl Iterator<Item = Ipv4Addr>) -> Answer {
     if codes.into_iter().any(is_hit) { Answer::Listed } else { Answer::Nothing }
 }
 
-/// An address as lists want it.
+/// Returns the address in the reversed form that DNSBL queries use.
 pub fn reversed(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => {

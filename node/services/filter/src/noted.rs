@@ -1,4 +1,4 @@
-//! What was written into a message when it was judged, read again for whoever got it.
+//! Reads the filter's header fields back from a delivered message, for display to the recipient.
 
 use posthouse_mime::Header;
 
@@ -8,49 +8,48 @@ use crate::{
     verdict::{self, By},
 };
 
-/// Whether the sender is who the message shows.
+/// Whether the message really comes from the sender that it shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// It comes from this domain.
+    /// The message is authenticated as coming from this domain.
     Proven(String),
-    /// The domain that it shows has not sent it.
+    /// The domain in `From` did not send the message.
     Failed,
-    /// Nobody can tell.
+    /// The sender could be neither confirmed nor refuted.
     Unproven,
-    /// It was not judged.
+    /// The message was not filtered.
     Unchecked,
 }
 
 impl Trust {
-    /// Of the message with this header.
     pub fn of(header: &Header<'_>) -> Self {
         let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
         if let Some(domain) = first(results::PROVEN) {
             return Self::Proven(domain);
         }
         let Some(rating) = Rating::of(header) else { return Self::Unchecked };
-        // in a message that was judged the first one is ours
+        // In a filtered message, the first `Authentication-Results` field is the one that this
+        // server added.
         let results = first(results::RESULTS).unwrap_or_default();
         let has_failed = results.split(';').any(|one| one.trim_start().starts_with("dmarc=fail"));
         if has_failed || rating.holds("forged-colleague") { Self::Failed } else { Self::Unproven }
     }
 }
 
-/// A [`verdict::Verdict`] as far as its field says it.
+/// The part of a [`verdict::Verdict`] that its header field records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rating {
-    /// It was set aside.
+    /// The message was classified as junk.
     pub is_junk: bool,
-    /// The sum of all rules.
+    /// The total spam score.
     pub points: Points,
-    /// Rules that held.
+    /// The rules that matched.
     pub reasons: Vec<Reason>,
-    /// Who has decided.
     pub by: By,
 }
 
 impl Rating {
-    /// `None`: the message was not judged.
+    /// Parses the verdict field. Returns `None` if the message was not filtered.
     pub fn of(header: &Header<'_>) -> Option<Self> {
         let text = header.text(&header.all(verdict::FIELD).next()?);
         let mut pieces = text.split(';').take(200).filter_map(|piece| piece.trim().split_once(' '));
@@ -76,12 +75,12 @@ impl Rating {
         Some(found)
     }
 
-    /// Whether the rule of this name held.
+    /// Returns whether the rule with this name matched.
     pub fn holds(&self, rule: &str) -> bool {
         self.reasons.iter().any(|reason| reason.name == rule)
     }
 
-    /// The domain, rule, file or virus that has decided.
+    /// Returns the name of the domain, rule, file or virus that determined the verdict.
     pub fn name(&self) -> Option<&str> {
         match &self.by {
             By::Domain(name) | By::Rule(name) | By::File(name) | By::Virus(name) => Some(name),
@@ -89,7 +88,7 @@ impl Rating {
         }
     }
 
-    /// Who has decided, for a recipient: lists and rules are not his.
+    /// Explains the verdict to a recipient, who does not own the lists and rules.
     pub fn sentence(&self) -> String {
         match &self.by {
             By::List => "The sender is on a list of the company.".to_owned(),

@@ -1,4 +1,5 @@
-//! How a message from outside is rated: rules with a name, a weight and a sentence each. The sum decides.
+//! Computes the spam score of inbound mail. Each rule has a name, a weight and a description, and
+//! the score is the sum of the weights of the rules that match.
 
 use std::{borrow::Cow, net::IpAddr};
 
@@ -6,48 +7,48 @@ use posthouse_mime::{Header, MailAddress, Structure, decode_words};
 
 use crate::sender::{self, Connection, Outcome, Policy, Sender, Signature};
 
-/// Weights are in tenths of a point.
+/// A score or weight, in tenths of a point.
 pub type Points = i32;
 
-/// From here on a message goes to Junk.
+/// The score at or above which a message is filed as junk.
 pub const JUNK: Points = 60;
 
-/// A rule that was found to hold.
+/// A rule that matched a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
-    /// Short name, as in the field of the message.
+    /// The short name that appears in the header field.
     pub name: Cow<'static, str>,
-    /// What it adds.
+    /// The rule's contribution to the score.
     pub points: Points,
-    /// For people.
+    /// A human-readable description.
     pub text: Cow<'static, str>,
 }
 
 impl Reason {
-    /// One that is not in the table of rules.
+    /// Creates a hit for a rule that is not in the built-in table.
     pub fn own(name: impl Into<String>, points: Points, text: impl Into<String>) -> Self {
         Self { name: Cow::Owned(name.into()), points, text: Cow::Owned(text.into()) }
     }
 }
 
-/// What is known besides the message and its sender.
+/// The inputs to scoring other than the message and its sender authentication.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// Somebody here has written to this sender, or has the address in an address book.
+    /// A local user has sent mail to this sender, or has the address in an address book.
     pub is_known: bool,
-    /// The name shown is that of a colleague, whose address it is not.
+    /// The display name is that of a local user, but the address is not.
     pub is_named_like_colleague: bool,
-    /// A `From` field has an address in one of our domains.
+    /// A `From` field has an address in a local domain.
     pub is_ours: bool,
-    /// How many lists of addresses have the client.
+    /// The number of DNSBLs that list the client.
     pub listed: usize,
-    /// How many hosts of links are on a list.
+    /// The number of link hosts that a DNSBL lists.
     pub links_listed: usize,
-    /// How likely the words are those of spam, from 0 to 1.
+    /// The spam probability from the Bayes classifier, between 0 and 1.
     pub words: Option<f64>,
 }
 
-/// What the rules look at.
+/// The data against which the rules are evaluated.
 pub struct Facts<'a> {
     connection: &'a Connection<'a>,
     sender: &'a Sender,
@@ -134,7 +135,7 @@ rules! {
         |f| f.known.words.is_some_and(|words| words <= 0.05);
 }
 
-/// All rules as a table in Markdown, for the guide.
+/// Returns all rules as a Markdown table for the guide.
 pub fn rules_markdown() -> String {
     let mut out = String::from("| rule | points | it holds if |\n| --- | ---: | --- |\n");
     for Rule { name, points, text, .. } in RULES {
@@ -143,18 +144,18 @@ pub fn rules_markdown() -> String {
     out
 }
 
-/// What the rule of this name says.
+/// Returns the description of the built-in rule with this name.
 pub(crate) fn sentence(name: &str) -> Option<&'static str> {
     RULES.iter().find(|rule| rule.name == name).map(|rule| rule.text)
 }
 
-/// Tenths as people write them.
+/// Formats tenths of a point as a decimal number.
 pub(crate) fn shown(points: Points) -> String {
     let sign = if points < 0 { "-" } else { "" };
     format!("{sign}{}.{}", points.abs() / 10, points.abs() % 10)
 }
 
-/// All rules that hold.
+/// Returns all rules that match the message.
 pub fn rate(
     message: &[u8],
     connection: &Connection<'_>,
@@ -186,7 +187,8 @@ pub fn rate(
 }
 
 impl Facts<'_> {
-    /// One that is right, or that nobody could check at the moment.
+    /// Returns whether the message has a DKIM signature that is valid, or that could not be
+    /// verified because of a temporary error.
     fn has_signature(&self) -> bool {
         let may_be = |one: &Signature| matches!(one.outcome, Outcome::Pass | Outcome::TempError);
         self.sender.signatures.iter().any(may_be)
@@ -196,7 +198,8 @@ impl Facts<'_> {
         self.is_list && self.sender.signatures.iter().any(|one| one.outcome == Outcome::Pass)
     }
 
-    /// A name server that does not answer makes nobody a forger.
+    /// Returns whether the message spoofs a local domain. A temporary DNS failure does not count as
+    /// spoofing.
     fn is_forged(&self) -> bool {
         let unknown = self.sender.dmarc.outcome == Outcome::TempError;
         // DMARC authenticates one domain, so it says nothing about authors in several.
@@ -226,12 +229,13 @@ fn has_other_address(from: &MailAddress) -> bool {
     })
 }
 
-/// Whether two hosts belong to one organisation, as far as names tell.
+/// Returns whether two hosts have the same organisational domain.
 fn is_related(host: &str, other: Option<&str>) -> bool {
     other.is_some_and(|other| sender::is_related(host, other))
 }
 
-/// Different hosts that links of a message lead to, as lists of domains know them, at most `limit`.
+/// Returns up to `limit` distinct registrable domains that the message links to, in the form that
+/// domain DNSBLs use.
 pub fn linked(message: &[u8], limit: usize) -> Vec<String> {
     let parsed = mail_parser::MessageParser::new().parse(message);
     let mut found: Vec<String> = Vec::new();
@@ -251,7 +255,7 @@ pub fn linked(message: &[u8], limit: usize) -> Vec<String> {
     found
 }
 
-/// Hosts of the links in a text.
+/// Returns the host of each URL in the text.
 pub(crate) fn hosts(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices("://").filter_map(|(at, _)| {
         let rest = text.get(at + 3..)?;
@@ -264,7 +268,7 @@ pub(crate) fn hosts(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What the HTML of a message has.
+/// The features of a message's HTML parts that the rules test.
 #[derive(Debug, Default)]
 struct Page {
     images: usize,
@@ -275,7 +279,7 @@ struct Page {
 }
 
 impl Page {
-    /// Most text that is looked at.
+    /// Maximum number of bytes that are examined in one part.
     const MOST: usize = 256 << 10;
 
     fn of(message: &[u8]) -> Self {
@@ -338,7 +342,7 @@ impl Page {
     }
 }
 
-/// The host that a link leads to.
+/// Returns the host in the `href` attribute of a tag.
 fn href(tag: &str, lower: &str) -> Option<String> {
     let value = tag.get(lower.find("href=")? + 5..)?.trim_start_matches(['"', '\'']);
     hosts(value).next().map(str::to_owned)

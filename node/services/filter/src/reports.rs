@@ -1,55 +1,55 @@
-//! Reports of other servers: who sends in the name of our domains (DMARC, RFC 9990), and why they could not reach us encrypted (RFC 8460).
+//! Parses reports from other servers: DMARC aggregate reports (RFC 9990) and SMTP TLS reports
+//! (RFC 8460).
 
 use mail_auth::report::{DmarcResult, Report, tlsrpt::TlsReport};
 use serde::{Deserialize, Serialize};
 
-/// Most bytes of an unpacked report.
+/// Maximum size of a decompressed report, in bytes.
 const MAX_SIZE: usize = 10 << 20;
-/// Most rows of a report that are kept.
+/// Maximum number of rows that are kept from one report.
 pub(crate) const MAX_ROWS: usize = 2_000;
 
-/// What a report is about.
+/// The type of a report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum About {
-    /// Who sends in the name of a domain.
+    /// A DMARC aggregate report, which shows who sends mail in the name of a domain.
     #[default]
     Senders,
-    /// Encrypted connections to our servers.
+    /// An SMTP TLS report, which covers TLS connections to our servers.
     Encryption,
 }
 
-/// A line of a report.
+/// One row of a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Row {
-    /// What it is about.
+    /// The type of the report.
     pub about: About,
-    /// Which domain of ours.
+    /// The local domain that the row concerns.
     pub domain: String,
-    /// The address that sent, or the kind of failure.
+    /// The sending IP address, or the type of TLS failure.
     pub source: String,
-    /// How often it was right.
+    /// The number of messages or sessions that passed.
     pub right: u64,
-    /// How often not.
+    /// The number of messages or sessions that failed.
     pub wrong: u64,
 }
 
-/// A report.
+/// A report from another server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Received {
-    /// Who says so.
+    /// The reporting organisation.
     pub by: String,
-    /// Its own number: the same report may come twice.
+    /// The reporter's id for the report. The same report may arrive twice.
     pub id: String,
-    /// End of the time that it is about, in seconds since the Unix epoch.
+    /// The end of the reporting period, in seconds since the Unix epoch.
     pub until: u64,
-    /// What it says.
     pub rows: Vec<Row>,
 }
 
-/// Reads a message that has a report. `None`: it has none.
+/// Parses the report that a message carries. Returns `None` if it has none.
 pub fn read(message: &[u8]) -> Option<Received> {
     senders(message).or_else(|| encryption(message))
 }

@@ -1,4 +1,5 @@
-//! What was found out about the sender, written into the message (RFC 8601), and what strangers may not write there.
+//! Writes the `Authentication-Results` header field (RFC 8601), and strips the fields that external
+//! senders must not supply.
 
 use std::fmt::Write;
 
@@ -6,17 +7,20 @@ use posthouse_mime::{Field, Header};
 
 use crate::sender::{Connection, Outcome, Sender};
 
-/// Fields that only this program writes begin so.
+/// The prefix of the header fields that only this server writes.
 const OWN: &str = "X-Posthouse-";
 pub(crate) const RESULTS: &str = "Authentication-Results";
-/// The domain that a message is proven to come from, for lists of senders of single users.
+/// The field that records the authenticated sender domain, for per-user allow and block lists.
 pub const PROVEN: &str = "X-Posthouse-Proven";
-/// The address that it was judged by, for the same lists.
+/// The field that records the client address used for filtering, for per-user allow and block
+/// lists.
 pub const CLIENT: &str = "X-Posthouse-Client";
-/// Ids of domains for whose users it is spam, where it is none for all recipients.
+/// The field that lists the ids of the domains for whose users the message is spam. It is used when
+/// the message is not spam for all recipients.
 pub const JUNK_IN: &str = "X-Posthouse-Junk-In";
 
-/// The field with its line end. `connection.host` is who says so.
+/// Returns the `Authentication-Results` field and, for an authenticated sender,
+/// [`AUTHENTICATED_DOMAIN_FIELD`], each with its line ending. `connection.host` is the authserv-id.
 pub fn field(connection: &Connection<'_>, sender: &Sender) -> String {
     let mut text = format!("{RESULTS}: {}", value(connection.host));
     let mut add = |method: &str, outcome: Outcome, properties: &[(&str, &str)]| {
@@ -45,7 +49,7 @@ pub fn field(connection: &Connection<'_>, sender: &Sender) -> String {
     text
 }
 
-/// The message without fields that only this program reads. `None`: it has none.
+/// Returns the message without the fields that only this server reads, or `None` if it has none.
 pub fn without_own(message: &[u8]) -> Option<Vec<u8>> {
     without(message, is_own)
 }
@@ -54,7 +58,8 @@ fn is_own(field: &Field<'_>) -> bool {
     field.name.get(..OWN.len()).is_some_and(|start| start.eq_ignore_ascii_case(OWN))
 }
 
-/// The message without fields that claim to be of ours: `is_ours` says which hosts are. `None`: it has none.
+/// Returns the message without the fields that claim to come from this server, or `None` if it has
+/// none. `runs_on_this_node` identifies our host names.
 pub fn without_forged(message: &[u8], is_ours: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
     let header = Header::of(message);
     let forged = |field: &Field<'_>| {
@@ -83,7 +88,8 @@ fn without(message: &[u8], forged: impl Fn(&Field<'_>) -> bool) -> Option<Vec<u8
     Some(kept)
 }
 
-/// Whose results they are: what stands before the first `;`, without a version and comments. `None`: nobody can tell.
+/// Returns the authserv-id: the text before the first `;`, without the version and comments.
+/// Returns `None` if it cannot be determined.
 fn author(results: &str) -> Option<String> {
     let (mut depth, mut host) = (0_usize, String::new());
     for c in results.chars() {
@@ -100,7 +106,8 @@ fn author(results: &str) -> Option<String> {
     (!host.is_empty()).then_some(host)
 }
 
-/// As a token, or in quotes; of an address with a strange local part only the domain. Bytes that are not ASCII are no part of it.
+/// Formats a property value as a token or a quoted string. An address with an unusual local part is
+/// reduced to its domain, and non-ASCII characters are dropped.
 fn value(text: &str) -> String {
     let plain = |text: &str| {
         let allowed = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`{|}~".contains(c);

@@ -1,4 +1,5 @@
-//! What people have decided about mail: lists of senders, rules of the administrator, and the users' own rules, which are Sieve.
+//! Configured mail handling: allow and block lists, administrator mail rules, and user rules in
+//! Sieve.
 
 mod allowed;
 mod answer;
@@ -24,7 +25,8 @@ pub use script::{Act, Answers, FolderNamed, MAX_SCRIPT, Mail, Ruled, Script, ext
 pub use senders::{Listed, SenderList, Who, sender_list, senders_in_use, set_sender_list};
 pub use stored::{MAX_SCRIPTS, PAGES, Stored, has_rules, script_in_use, scripts, use_script};
 
-/// Rules and lists that name a group of networks: it cannot go while there are any. Lists of single users do not hold it.
+/// Describes the rules and sender lists that refer to a network group. The group cannot be deleted
+/// while there are any. Per-user lists are not counted.
 pub fn uses_of_networks(directory: &Directory, name: &str) -> Vec<String> {
     let name = name.to_lowercase();
     let names = |list: &String| {

@@ -1,7 +1,8 @@
-//! Programs of others that look at mail: virus scanners and filters that a company runs already.
+//! Clients for the external virus scanners and spam filters that an organisation already runs.
 //!
-//! A scanner that is down, slow or without data loses no mail and holds none for ever: the sender tries again for a while, then the
-//! message is taken and marked.
+//! A scanner that is down, slow or has no signature database neither loses mail nor delays it
+//! indefinitely. The message is deferred for a limited time, and is then accepted and marked as not
+//! scanned.
 
 mod clamd;
 mod icap;
@@ -21,40 +22,40 @@ pub use place::{Kind, Place};
 pub(crate) use rater::ask as ask_rater;
 pub use rater::{Rated, rate};
 
-/// How long results count, so that whoever tries again does not cost the same work.
+/// How long results are cached, so that a delivery retry does not cause a second scan.
 const KEPT: Duration = Duration::from_secs(3600);
-/// Most results that are kept.
+/// Maximum number of cached results.
 const MAX_KEPT: usize = 10_000;
-/// A message for which the scanner takes too long each time is taken at this attempt.
+/// A message whose scan always times out is accepted on this attempt.
 const MAX_TRIES: u32 = 3;
 
-/// A message as scanners want it.
+/// A message and its envelope, as they are passed to a scanner.
 #[derive(Clone, Copy, Debug)]
 pub struct Letter<'a> {
-    /// Address of the client.
+    /// The client's IP address.
     pub client: IpAddr,
-    /// What it calls itself.
+    /// The client's HELO name.
     pub helo: &'a str,
-    /// Envelope sender; empty: nobody.
+    /// The envelope sender, which is empty for the null sender.
     pub sender: &'a str,
-    /// Envelope recipients.
+    /// The envelope recipients.
     pub recipients: &'a [String],
-    /// The whole message.
+    /// The complete message.
     pub message: &'a [u8],
 }
 
-/// What a scanner says.
+/// The result of a virus scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scanned {
-    /// Nothing was found.
+    /// The scanner found nothing.
     Clean,
-    /// Something was found, with its name.
+    /// The scanner found the named threat.
     Found(String),
-    /// It could not look into all of it.
+    /// The scanner could not inspect the whole message.
     Unchecked(String),
-    /// No scanner has answered yet: the sender should try again.
+    /// No scanner has responded yet, so the sender should retry.
     NotNow(String),
-    /// No scanner has answered for so long that the message is taken.
+    /// No scanner has responded for so long that the message is accepted without a scan.
     Missed(String),
 }
 
@@ -64,21 +65,21 @@ struct Known {
     result: Option<Scanned>,
 }
 
-/// What is known of the scanners and of what they have seen.
+/// Runs virus scans, caches their results and tracks scanner outages.
 #[derive(Default)]
 pub struct Scanners {
     known: Mutex<HashMap<[u8; 32], Known>>,
     silent: Mutex<Option<Silence>>,
 }
 
-/// None of some scanners answers.
+/// A period during which none of a set of scanners has responded.
 struct Silence {
     of: Vec<Place>,
     since: Instant,
     why: String,
 }
 
-/// Asks a scanner at the other end of a connection.
+/// Scans a message over an open connection to a scanner.
 pub(crate) async fn ask(
     place: &Place,
     pipe: Box<dyn Pipe>,
@@ -93,7 +94,8 @@ pub(crate) async fn ask(
 }
 
 impl Scanners {
-    /// Asks one after the other until one answers. `patience`: how long mail waits for them at most; `None`: for ever.
+    /// Tries the scanners in order until one responds. `max_outage` is the longest time for which
+    /// mail is deferred, and `None` means indefinitely.
     pub async fn scan(
         &self,
         places: &[Place],
@@ -108,7 +110,8 @@ impl Scanners {
         let mut why = String::from("no scanner is set");
         let mut is_slow = false;
         for (at, place) in places.iter().enumerate() {
-            // one that hangs leaves the others their share
+            // The remaining time is divided, so that a scanner that hangs leaves time for the
+            // others.
             let now = Instant::now();
             let share = until.saturating_duration_since(now) / (places.len() - at) as u32;
             let asked = async { ask(place, place.connect().await?, letter).await };
@@ -143,7 +146,7 @@ impl Scanners {
         known.get(hash).filter(|known| known.at.elapsed() < KEPT)?.result.clone()
     }
 
-    /// Returns how often it was tried.
+    /// Caches the result and returns the number of attempts for this message.
     fn remember(&self, hash: [u8; 32], result: Option<Scanned>) -> u32 {
         let mut known = self.known.lock();
         if known.len() >= MAX_KEPT {
@@ -158,7 +161,8 @@ impl Scanners {
         one.tries
     }
 
-    /// For how long none of these scanners has answered, and why. What is known of others is forgotten.
+    /// Returns how long none of these scanners has responded, and the last error. An outage that
+    /// was recorded for a different set of scanners is discarded.
     pub fn problem(&self, places: &[Place]) -> Option<(Duration, String)> {
         let mut silent = self.silent.lock();
         silent.take_if(|silence| silence.of != places);

@@ -1,7 +1,8 @@
-//! Who a message is from: SPF (RFC 7208), DKIM (RFC 6376) and DMARC (RFC 9989).
+//! Sender authentication with SPF (RFC 7208), DKIM (RFC 6376) and DMARC (RFC 9989).
 //!
-//! The only file that knows the crate which checks signatures and policies: it renames its parts in most releases. A name
-//! server that does not answer makes an outcome temporary, never a failure, and nothing takes longer than the caller allows.
+//! This module confines the use of `mail-auth` for verification, because that crate renames its API
+//! in most releases. A DNS server that does not respond causes a temporary error, never a failure,
+//! and no check runs past the caller's deadline.
 
 mod spf;
 
@@ -18,30 +19,30 @@ use tokio::time::{Instant, timeout_at};
 
 pub use self::spf::Record as SpfRecord;
 
-/// Most signatures of a message that are checked.
+/// Maximum number of DKIM signatures that are verified in one message.
 const MAX_SIGNATURES: usize = 10;
 
-/// What a check came to (RFC 8601 §2.7).
+/// The result of an authentication check (RFC 8601 §2.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Proven.
+    /// The check succeeded.
     Pass,
-    /// The domain says that it is not so.
+    /// The check failed.
     Fail,
-    /// It says so, but is not sure.
+    /// The domain states that the client is probably not authorised.
     SoftFail,
-    /// It says neither.
+    /// The check is inconclusive.
     Neutral,
-    /// There is nothing to check.
+    /// There is no record or signature to check.
     None,
-    /// Nobody could say at the moment.
+    /// A temporary error prevented the check.
     TempError,
-    /// What the domain publishes cannot be read.
+    /// The record that the domain publishes is invalid.
     PermError,
 }
 
 impl Outcome {
-    /// As it is written in `Authentication-Results`.
+    /// Returns the keyword that `Authentication-Results` uses.
     pub fn word(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -55,77 +56,74 @@ impl Outcome {
     }
 }
 
-/// How a message came.
+/// The SMTP session in which a message arrived.
 #[derive(Clone, Copy, Debug)]
 pub struct Connection<'a> {
-    /// Address of the client.
+    /// The client's IP address.
     pub client: IpAddr,
-    /// What it calls itself.
+    /// The client's HELO name.
     pub helo: &'a str,
-    /// What this host is called.
+    /// The host name of this server.
     pub host: &'a str,
-    /// Envelope sender; empty: nobody.
+    /// The envelope sender, which is empty for the null sender.
     pub sender: &'a str,
 }
 
-/// Whether the client may send for the domain of the envelope sender.
+/// The SPF result, which states whether the client may send mail for the domain of the envelope
+/// sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spf {
-    /// What came of it.
     pub outcome: Outcome,
-    /// That domain, or the one that the client calls itself by where there is no sender.
+    /// The domain of the envelope sender, or the HELO name for the null sender.
     pub domain: String,
-    /// It is the latter.
+    /// Whether `domain` is the HELO name.
     pub by_helo: bool,
 }
 
-/// A signature of the message.
+/// The verification result of one DKIM signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Signature {
-    /// What came of it. A broken one says nothing (RFC 6376 §6.1).
+    /// The result. A broken signature is treated like no signature (RFC 6376 §6.1).
     pub outcome: Outcome,
-    /// Who has signed.
+    /// The signing domain (`d=`).
     pub domain: String,
-    /// With which key.
+    /// The key selector (`s=`).
     pub selector: String,
 }
 
-/// What the domain of `From` wants to be done with what does not come from it.
+/// The handling that the `From` domain requests for mail that fails DMARC.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Policy {
-    /// Nothing.
+    /// No special handling.
     #[default]
     None,
-    /// Set aside.
+    /// Treat the message as suspicious.
     Quarantine,
-    /// Refused.
+    /// Reject the message.
     Reject,
 }
 
-/// Whether the message is from the domain that people see.
+/// The DMARC result, which states whether the message comes from the domain in `From`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dmarc {
-    /// What came of it.
     pub outcome: Outcome,
-    /// Domain of `From`; empty if there is none.
+    /// The domain in `From`, or empty if there is none.
     pub domain: String,
-    /// What it wants to be done.
+    /// The policy that the domain publishes.
     pub policy: Policy,
 }
 
-/// All that is known of who sent a message.
+/// All sender authentication results for a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sender {
-    /// By the way that it came.
     pub spf: Spf,
-    /// By its signatures, in their order.
+    /// The DKIM results, in the order of the signatures.
     pub signatures: Vec<Signature>,
-    /// By what people see.
     pub dmarc: Dmarc,
 }
 
 impl Sender {
-    /// Of a message that nobody could be asked about.
+    /// Returns the results for a message whose sender could not be checked.
     pub fn unknown() -> Self {
         Self {
             spf: Spf { outcome: Outcome::None, domain: String::new(), by_helo: false },
@@ -134,7 +132,8 @@ impl Sender {
         }
     }
 
-    /// Domain of `From`, if the message is proven to be from there. Where the domain has no policy, its own signature or host is as good.
+    /// Returns the domain in `From` if the message is authenticated as coming from it. If the
+    /// domain has no DMARC policy, an aligned DKIM or SPF pass is sufficient.
     pub fn proven(&self) -> Option<&str> {
         let from = Some(self.dmarc.domain.as_str()).filter(|domain| !domain.is_empty())?;
         let is_proven = match self.dmarc.outcome {
@@ -152,7 +151,7 @@ impl Sender {
     }
 }
 
-/// Whether two hosts belong to one organisation, as far as names tell.
+/// Returns whether two hosts have the same organisational domain.
 pub fn is_related(host: &str, other: &str) -> bool {
     let owner = |host: &str| {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
@@ -161,7 +160,7 @@ pub fn is_related(host: &str, other: &str) -> bool {
     owner(host) == owner(other)
 }
 
-/// Whether an address may send for a domain, as others ask it.
+/// Evaluates SPF for an IP address and a domain, as a receiving server would.
 pub async fn may_send_for(
     dns: &TokioResolver,
     client: IpAddr,
@@ -174,7 +173,8 @@ pub async fn may_send_for(
     answer.unwrap_or(Outcome::TempError)
 }
 
-/// Finds out who sent a message, until then at the latest.
+/// Runs the SPF, DKIM and DMARC checks. A check that has not finished at `deadline` yields a
+/// temporary error.
 pub async fn authenticate(
     dns: &TokioResolver,
     connection: &Connection<'_>,
@@ -188,7 +188,8 @@ pub async fn authenticate(
     let domain = sender.rsplit_once('@').map_or(helo, |(_, domain)| domain);
 
     let whole = parsed(message);
-    // the crate hashes lines of spaces at the end of a body, which a relaxed body does not have (RFC 6376 §3.4.4)
+    // `mail-auth` hashes whitespace-only lines at the end of the body, which relaxed
+    // canonicalisation removes (RFC 6376 §3.4.4).
     let cut = without_blank_end(message);
     let shorter = (cut.len() < message.len()).then(|| parsed(cut));
     let (spf, signatures) = tokio::join!(
@@ -243,7 +244,7 @@ pub async fn authenticate(
     Sender { spf, signatures: signatures.chain(unread).collect(), dmarc }
 }
 
-/// The first signature of a message whose keys did not come in time.
+/// Returns a temporary error for the first signature of a message whose key lookups timed out.
 fn unread(message: &AuthenticatedMessage<'_>) -> Option<Signature> {
     let first = &message.dkim_headers.first()?.header;
     let (domain, selector) = (first.d.clone(), first.s.clone());
@@ -256,7 +257,8 @@ fn parsed(message: &[u8]) -> AuthenticatedMessage<'_> {
     parsed
 }
 
-/// Checks signatures; those that fail for the body only, once more without the blank lines at its end.
+/// Verifies the DKIM signatures. Those that fail only on the body hash are verified again without
+/// the trailing blank lines.
 async fn signatures<'x>(
     checks: &MessageAuthenticator,
     whole: &'x AuthenticatedMessage<'x>,
@@ -283,7 +285,7 @@ async fn signatures<'x>(
     found
 }
 
-/// Leaves out lines at the end that hold nothing but white space.
+/// Removes trailing lines that contain only whitespace.
 pub(crate) fn without_blank_end(message: &[u8]) -> &[u8] {
     let mut end = message.len();
     while let Some(line) = message.get(..end).and_then(|rest| rest.strip_suffix(b"\n")) {

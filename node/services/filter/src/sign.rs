@@ -1,4 +1,5 @@
-//! Signing our own mail (RFC 6376, RFC 8463): each domain has an RSA key, which everybody can check, and an Ed25519 key.
+//! DKIM signing of outbound mail (RFC 6376, RFC 8463). Each domain has an RSA key, which all
+//! receivers can verify, and an Ed25519 key.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use mail_auth::{
@@ -13,9 +14,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::sender::without_blank_end;
 
-/// Bits of the RSA key: what all receivers take, and what fits into a DNS record of two pieces.
+/// The RSA key size. All receivers accept it, and the key fits into a TXT record of two strings.
 const RSA_BITS: usize = 2_048;
-/// What is signed. Whoever adds a second one of the fields that stand here twice breaks the signature.
+/// The signed header fields. Those that are listed twice are oversigned, so adding a second
+/// instance breaks the signature.
 const FIELDS: &[&str] = &[
     "From",
     "From",
@@ -44,31 +46,31 @@ const FIELDS: &[&str] = &[
 /// Relay services such as Amazon SES replace these fields, which would invalidate a signature that covers them.
 const REPLACED_BY_RELAYS: &[&str] = &["Date", "Message-ID"];
 
-/// The keys of a domain, as they are sealed.
+/// The DKIM private keys of a domain, in the form in which they are sealed for storage.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Keys {
-    /// What their records are called by, without the last letter: `r` for RSA, `e` for Ed25519.
+    /// The selector without its last letter, which is `r` for RSA and `e` for Ed25519.
     pub selector: String,
-    /// PKCS #1.
+    /// The RSA key in PKCS #1 format.
     rsa: Vec<u8>,
-    /// PKCS #8.
+    /// The Ed25519 key in PKCS #8 format.
     ed25519: Vec<u8>,
-    /// Those that follow, as soon as DNS has their records.
+    /// The keys that replace these as soon as their records are published in DNS.
     #[serde(default)]
     pub next: Option<Box<Self>>,
 }
 
-/// A record that DNS must have.
+/// A DKIM TXT record that must be published.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Below the domain.
+    /// The record name, relative to the domain.
     pub name: String,
-    /// Text.
+    /// The TXT data.
     pub value: String,
 }
 
 impl Keys {
-    /// New ones. Takes a second or two of a processor.
+    /// Generates new keys, which takes one or two seconds of CPU time.
     pub fn generate(selector: &str) -> Result<Self, String> {
         let text = |error: mail_auth::Error| error.to_string();
         let rsa = DkimKeyPair::generate_rsa(RSA_BITS).map_err(text)?;
@@ -90,7 +92,7 @@ impl Keys {
         Ed25519Key::from_pkcs8_der(&self.ed25519).map_err(|error| error.to_string())
     }
 
-    /// What DNS must have before anything is signed.
+    /// Returns the records that must be published before the keys are used for signing.
     pub fn records(&self) -> Result<[Record; 2], String> {
         let record = |letter: char, kind: &str, key: &[u8]| Record {
             name: format!("{}{letter}._domainkey", self.selector),
@@ -102,9 +104,10 @@ impl Keys {
     }
 }
 
-/// An RSA key as SubjectPublicKeyInfo (RFC 5280 §4.1.2.7): RFC 6376 wants the bare key, and most receivers take only this form.
+/// Wraps an RSA key in a SubjectPublicKeyInfo (RFC 5280 §4.1.2.7). RFC 6376 specifies the bare key,
+/// but most receivers accept only this form.
 fn with_algorithm(key: &[u8]) -> Vec<u8> {
-    /// rsaEncryption, without parameters.
+    /// The algorithm identifier rsaEncryption, without parameters.
     const RSA: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
     let wrapped = |tag: u8, parts: &[&[u8]]| {
         let length = parts.iter().map(|part| part.len()).sum::<usize>();
@@ -115,7 +118,7 @@ fn with_algorithm(key: &[u8]) -> Vec<u8> {
     wrapped(0x30, &[RSA, &bits])
 }
 
-/// Signs for one domain.
+/// Signs messages for one domain.
 pub struct Signer {
     rsa: DkimSigner<RsaKey<Sha256>, Done>,
     ed25519: DkimSigner<Ed25519Key, Done>,
@@ -123,7 +126,6 @@ pub struct Signer {
 }
 
 impl Signer {
-    /// With these keys.
     pub fn new(domain: &str, keys: &Keys) -> Result<Self, String> {
         Ok(Self {
             rsa: signer(keys.rsa()?, domain, format!("{}r", keys.selector), &[]),
@@ -137,7 +139,7 @@ impl Signer {
         })
     }
 
-    /// The fields that go in front of a message.
+    /// Returns the `DKIM-Signature` fields to prepend to the message.
     pub fn sign(&self, message: &[u8]) -> Result<String, String> {
         Ok(signature(&self.rsa, message)? + &signature(&self.ed25519, message)?)
     }

@@ -1,4 +1,5 @@
-//! What becomes of a message: the sum of its rules, and what the domain of its sender wants.
+//! Decides what happens to a message, from its spam score, the sender's DMARC policy and the other
+//! filter results.
 
 use std::fmt::Write;
 
@@ -12,90 +13,88 @@ use crate::{
 
 pub(crate) const FIELD: &str = "X-Posthouse-Rating";
 
-/// What is to be done.
+/// The action for a message, in ascending order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
-    /// It goes where it is addressed to.
+    /// Deliver the message normally.
     Take,
-    /// It goes into the folder for spam.
+    /// Deliver the message to the Junk folder.
     Junk,
-    /// Its sender is told that nobody gets it.
+    /// Reject the message, so that the sender is notified that it was not delivered.
     Refuse,
 }
 
-/// What the domain of the sender may ask for.
+/// How far the DMARC policy of the sender's domain is enforced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obey {
-    /// What it says.
+    /// The policy is applied as published.
     Domain,
-    /// To set aside, at most.
+    /// Mail that fails is filed as junk but never rejected.
     Junk,
-    /// Nothing: it only counts for the rating.
+    /// A failure only adds to the spam score.
     Nothing,
 }
 
-/// From how many points on something is done; `None`: never.
+/// The spam scores at or above which each action applies. `None` disables the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Set aside.
+    /// The threshold for filing a message as junk.
     pub junk: Option<Points>,
-    /// Refused.
+    /// The threshold for rejecting a message.
     pub refuse: Option<Points>,
-    /// What the domain of the sender may ask for.
     pub obey: Obey,
 }
 
-/// Who or what has decided.
+/// The check that determined a verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum By {
-    /// The sum of the rules.
+    /// The total spam score.
     Rating,
-    /// The domain of `From`, which has not sent it.
+    /// The DMARC policy of the `From` domain, which did not send the message.
     Domain(String),
-    /// A list of senders.
+    /// An allow or block list.
     List,
-    /// A rule of the administrator, by name.
+    /// The administrator rule with this name.
     Rule(String),
-    /// An attached file, by name.
+    /// The attachment with this name.
     File(String),
-    /// What a scanner has found.
+    /// The threat that a virus scanner found.
     Virus(String),
-    /// It was written to an address that nobody has.
+    /// The message was sent to a spam trap address, which belongs to no user.
     Trap,
 }
 
-/// What was decided, and why.
+/// The action for a message and the reasons for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    /// What is done.
     pub action: Action,
-    /// The sum of all rules.
+    /// The total spam score.
     pub points: Points,
-    /// Rules that hold.
+    /// The scoring rules that matched.
     pub reasons: Vec<Reason>,
-    /// Who has decided.
     pub by: By,
 }
 
-/// All that has a say.
+/// The filter results that contribute to a verdict.
 #[derive(Clone, Debug, Default)]
 pub struct Opinions {
-    /// Rules that hold.
+    /// The scoring rules that matched.
     pub reasons: Vec<Reason>,
-    /// Lists of senders.
+    /// The result of the allow and block lists.
     pub listed: Option<Listed>,
-    /// Rules of the administrator.
+    /// The result of the administrator rules.
     pub own: Own,
-    /// The file that most is done about.
+    /// The most severe action that an attachment calls for, and the name of that attachment.
     pub file: Option<(Action, String)>,
-    /// What a scanner has found.
+    /// The threat that a virus scanner found.
     pub virus: Option<String>,
-    /// It was written to an address that nobody has.
+    /// The message was sent to a spam trap address.
     pub trapped: bool,
 }
 
 impl Verdict {
-    /// Decides. The word of people is above the rating, and viruses are above everything.
+    /// Combines the filter results. Sender lists and administrator rules override the spam score,
+    /// and a virus overrides everything.
     pub fn of(sender: &Sender, opinions: Opinions, limits: &Limits) -> Self {
         let Opinions { mut reasons, listed, own, file, virus, trapped } = opinions;
         let rated = own.rated.into_iter();
@@ -126,7 +125,7 @@ impl Verdict {
                 (limits.by_domain(sender), By::Domain(sender.dmarc.domain.clone())),
                 file.map_or((Action::Take, By::Rating), |(action, name)| (action, By::File(name))),
             ];
-            // of equal ones the first
+            // Among equally severe actions, the first one wins.
             others
                 .into_iter()
                 .rev()
@@ -136,7 +135,7 @@ impl Verdict {
         Self { action, points, reasons, by }
     }
 
-    /// The field that says so in the message, with its line end.
+    /// Returns the header field that records the verdict, with its line ending.
     pub fn field(&self) -> String {
         let plain = |text: &str| -> String {
             let kept = |c: char| if c.is_ascii_graphic() && c != ';' { c } else { '_' };
@@ -155,7 +154,7 @@ impl Verdict {
 }
 
 impl By {
-    /// What it is called in the field; `None`: the rating, which needs no word.
+    /// Returns the value for the header field, or `None` for the spam score, which is the default.
     fn word(&self) -> Option<String> {
         Some(match self {
             Self::Rating => return None,
@@ -168,7 +167,7 @@ impl By {
         })
     }
 
-    /// As figures count it.
+    /// Returns the short name of the cause, as message tracking and JMAP report it.
     pub const fn cause(&self) -> &'static str {
         match self {
             Self::Rating => "rating",
@@ -181,7 +180,7 @@ impl By {
         }
     }
 
-    /// For people, as one sentence.
+    /// Returns a one-sentence explanation for an administrator.
     pub fn sentence(&self) -> String {
         match self {
             Self::Rating => "The sum of the rules has decided.".to_owned(),
@@ -196,7 +195,7 @@ impl By {
 }
 
 impl Action {
-    /// As the field has it.
+    /// Returns the keyword that the header field uses.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Take => "take",
@@ -226,7 +225,8 @@ impl Limits {
     }
 }
 
-/// Whether a message was found to be spam when it was accepted. Nobody else can write the field ([`crate::results::without_forged`]).
+/// Returns whether the message was classified as spam when it was accepted. A sender cannot forge
+/// the field ([`crate::auth_results::strip_forged`]).
 pub fn is_junk(message: &[u8]) -> bool {
     let header = Header::of(message);
     header.all(FIELD).next().is_some_and(|field| field.value.trim_ascii().starts_with(b"junk,"))

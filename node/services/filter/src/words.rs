@@ -1,7 +1,9 @@
-//! What a domain has learnt to be spam: how often each word was in good mail and in spam.
+//! The per-domain Bayes classifier, which counts how often each token has occurred in ham and in
+//! spam.
 //!
-//! Words are counted by a salted hash, so that the table tells nobody which words a company uses. Probabilities are Robinson's, combined
-//! by Fisher's method. Nothing is said before enough was learnt.
+//! Tokens are counted by salted hash, so that the table does not reveal which words an organisation
+//! uses. Token probabilities follow Robinson and are combined by Fisher's method. The classifier
+//! gives no result until it has had enough training.
 
 use std::collections::HashSet;
 
@@ -11,26 +13,28 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use crate::rating::hosts;
 
-/// Of how words are found and made into numbers. With another one, what was learnt from a message cannot be taken back.
+/// The version of the tokeniser and its hashing. Training that was done with another version cannot
+/// be undone.
 pub const VERSION: u8 = 1;
-/// So many messages of each kind are learnt before the words count.
+/// The number of ham messages that must be trained before the classifier is used.
 pub const LEAST_GOOD: u32 = 400;
-/// As [`LEAST_GOOD`].
+/// The number of spam messages that must be trained before the classifier is used.
 pub const LEAST_SPAM: u32 = 200;
-/// Most different words of a message.
+/// Maximum number of distinct tokens per message.
 const MAX_WORDS: usize = Lesson::MAX_WORDS;
-/// Text of a message that is read, in bytes.
+/// Maximum number of bytes of text that are tokenised per message.
 const MAX_TEXT: usize = 256 << 10;
-/// Words that say the most count, so many at most.
+/// Maximum number of tokens that are combined. The most significant ones are chosen.
 const MAX_TOLD: usize = 150;
-/// How far from even odds a word must be to count.
+/// Minimum distance from 0.5 that a token's probability must have to be used.
 const LEAST_TOLD: f64 = 0.1;
 
 fn count(learnt: &Learnt, word: u32) -> [u16; 2] {
     learnt.counts.get(word as usize).copied().unwrap_or_default()
 }
 
-/// How likely a message is spam, from 0 to 1. `None`: too little was learnt.
+/// Returns the probability, between 0 and 1, that a message is spam, or `None` if there has not
+/// been enough training.
 pub fn judge(learnt: &Learnt, words: &[u32]) -> Option<f64> {
     let [good, spam] = learnt.messages;
     if good < LEAST_GOOD || spam < LEAST_SPAM {
@@ -41,7 +45,7 @@ pub fn judge(learnt: &Learnt, words: &[u32]) -> Option<f64> {
         let [g, s] = [in_good / f64::from(good), in_spam / f64::from(spam)];
         let seen = in_good + in_spam;
         let odds = if seen > 0.0 { s / (s + g) } else { 0.5 };
-        // one time is no proof
+        // Smoothing pulls rarely seen tokens towards 0.5.
         ((0.5 + seen * odds) / (1.0 + seen)).clamp(0.01, 0.99)
     };
     let mut told: Vec<f64> = words.iter().map(odds).collect();
@@ -56,7 +60,8 @@ pub fn judge(learnt: &Learnt, words: &[u32]) -> Option<f64> {
     Some((1.0 + spam - good) / 2.0)
 }
 
-/// How likely so many odds with this sum of logarithms are by chance: the tail of the chi-square distribution.
+/// Returns the probability that `count` probabilities have this sum of logarithms by chance, which
+/// is the tail of the chi-square distribution.
 fn by_chance(logarithms: f64, count: usize) -> f64 {
     let half = -logarithms;
     let mut term = (-half).exp();
@@ -68,7 +73,8 @@ fn by_chance(logarithms: f64, count: usize) -> f64 {
     sum.min(1.0)
 }
 
-/// The different words of a message, as numbers. Where each stands makes it another word.
+/// Returns the hashes of the distinct tokens of a message. The same word yields different tokens in
+/// different locations, such as the subject and the body.
 pub fn words(message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
     let mut words = Words { salt, found: HashSet::new() };
     let Some(parsed) = MessageParser::new().parse(message) else { return Vec::new() };
@@ -110,7 +116,8 @@ struct Words<'a> {
 }
 
 impl Words<'_> {
-    /// Scripts without spaces are taken in pairs of letters.
+    /// Adds the words of a text. Scripts that are written without spaces are tokenised as character
+    /// bigrams.
     fn text(&mut self, place: char, text: &str) {
         let mut before: Option<&str> = None;
         for word in text.unicode_words() {

@@ -1,4 +1,5 @@
-//! What administrators do with moves. Any node takes it; [`crate::Runner`] does the work. Rights are checked by the caller.
+//! Administrative operations on migrations. Any node accepts them, and
+//! [`crate::MigrationScheduler`] does the work. The caller checks permissions.
 
 use std::collections::HashSet;
 
@@ -22,50 +23,53 @@ use crate::{
     sharing::with_ways,
 };
 
-/// Spaces of the directory's ephemerals: a change of them is no line of the audit log.
+/// The ephemeral spaces of the directory that migrations use. Changes to them are not written to
+/// the audit log.
 pub(crate) const PROGRESS: &str = "migration";
 pub(crate) const ORDERS: &str = "migration-order";
-/// How long they are kept, in milliseconds.
+/// How long progress records and run requests are kept, in milliseconds.
 const KEPT: u64 = 400 * 86_400_000;
 const MAX_PLANS: usize = 100;
 const MAX_ORIGINS: usize = 8;
-/// Most people in one call, and in one change of the directory.
+/// Maximum number of users in one call, and of changes in one directory transaction.
 const MAX_PEOPLE: usize = 20_000;
 const PORTION: usize = 500;
-/// Longest name or password in bytes.
+/// Maximum length of a name or password, in bytes.
 const MAX_TEXT: usize = 1000;
 
-/// Why something was not done.
+/// An error from an administrative operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// No such move, or no such person in it.
+    /// The migration, or the user in it, does not exist.
     #[error("there is no such {0}")]
     NotFound(&'static str),
-    /// What is wrong with which field.
+    /// The named field is invalid, for the given reason.
     #[error("{1}")]
     Invalid(&'static str, String),
-    /// Not in this state.
+    /// The operation is not allowed in the current state.
     #[error("{0}")]
     Conflict(String),
-    /// The directory did not take it.
+    /// The directory rejected the change.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// A store does not answer.
+    /// A store is unavailable.
     #[error("{0}")]
     Unavailable(String),
 }
 
-/// Somebody who is to move.
+/// A user to add to a migration.
 pub struct NewPerson {
-    /// The user here.
+    /// The local account.
     pub account: Uuid,
-    /// The name there; empty: the address here.
+    /// The user name on the source server. If it is empty, the existing name is kept, or else the
+    /// local address is used.
     pub login: String,
-    /// Their own password there. `None` keeps what is kept; an empty one removes it.
+    /// The user's password on the source server. `None` keeps the stored password, and an empty
+    /// string removes it.
     pub password: Option<Zeroizing<String>>,
 }
 
-/// All moves of the cluster. Cheap to make and to clone.
+/// A handle to all migrations of the cluster. It is cheap to create and to clone.
 #[derive(Clone)]
 pub struct Migrations {
     pub(crate) directory: Directory,
@@ -87,7 +91,7 @@ fn shown(id: Uuid, plan: KeptPlan) -> Plan {
     Plan { id, settings: plan.settings, state: plan.state, has_passwords }
 }
 
-/// The servers that get people's own passwords.
+/// Returns the servers to which users' own passwords are sent.
 fn receivers(plan: &KeptPlan) -> Vec<String> {
     let origins = plan.settings.origins.iter().filter(|origin| origin.takes_own_passwords());
     origins.map(|origin| origin.receiver()).collect()
@@ -104,22 +108,21 @@ fn check_text(field: &'static str, text: &str) -> Result<(), Error> {
 }
 
 impl Migrations {
-    /// Of these parts of a node.
     pub fn new(directory: Directory, auth: Authenticator, stores: Stores) -> Self {
         Self { directory, auth, stores }
     }
 
-    /// All moves, the oldest first.
+    /// Returns all migrations, oldest first.
     pub fn plans(&self) -> Vec<Plan> {
         kept_plans(&self.directory).into_iter().map(|(id, plan)| shown(id, plan)).collect()
     }
 
-    /// One of them.
+    /// Returns one migration.
     pub fn plan(&self, id: Uuid) -> Result<Plan, Error> {
         Ok(shown(id, self.kept(id)?))
     }
 
-    /// Who has files where a move reads them, as this node sees these places.
+    /// Returns the users who have files in the migration's file sources, as seen from this node.
     pub async fn owners(&self, id: Uuid) -> Result<Listing<Owner>, Error> {
         let (plan, mut all) = (self.kept(id)?, Listing::from(Vec::new()));
         for (origin, sealed) in plan.settings.origins.iter().zip(&plan.passwords) {
@@ -134,8 +137,9 @@ impl Migrations {
         Ok(all)
     }
 
-    /// Makes a move (`id` is `None`) or changes one. `passwords`: of the administrator of each origin, in their order; `None` keeps the one
-    /// that is kept for the same address.
+    /// Creates a migration if `id` is `None`, and otherwise updates one. `passwords` has the
+    /// administrator password for each source, in order. `None` keeps the password that is stored
+    /// for the same destination.
     pub async fn save(
         &self,
         actor: Actor,
@@ -192,7 +196,7 @@ impl Migrations {
         Err(Error::Invalid(field, why))
     }
 
-    /// Who moves, with their progress. From memory.
+    /// Returns the users of a migration with their progress. This reads only from memory.
     pub fn people(&self, plan: Uuid) -> Result<Vec<Person>, Error> {
         let receivers = receivers(&self.kept(plan)?);
         let all = kept_people(&self.directory, plan).into_iter();
@@ -211,7 +215,7 @@ impl Migrations {
         Ok(all.map(shown).collect())
     }
 
-    /// Adds people, or changes their names and passwords.
+    /// Adds users, or changes their source user names and passwords.
     pub async fn set_people(
         &self,
         actor: Actor,
@@ -247,7 +251,7 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// Takes people out of a move. What has come stays; what was remembered of it goes.
+    /// Removes users from a migration. Imported data remains, and their ledgers are deleted.
     pub async fn remove_people(
         &self,
         actor: Actor,
@@ -266,7 +270,8 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// Asks for one run for these people, or for all. [`Migrations::people`] shows them as waiting or working until it is over.
+    /// Requests one run for these users, or for all. [`Migrations::users`] shows them as waiting or
+    /// working until it has finished.
     pub async fn ask(
         &self,
         actor: Actor,
@@ -291,13 +296,13 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// From now on, who is not switched is brought up to date again and again.
+    /// Starts periodic synchronisation for the users who have not been cut over.
     pub async fn start(&self, actor: Actor, plan: Uuid) -> Result<(), Error> {
         let kept = KeptPlan { state: State::Running, ..self.open(plan)? };
         self.change(actor, vec![put_plan(plan, &kept)]).await
     }
 
-    /// Ends all runs. Nothing is lost: the next one goes on from there.
+    /// Stops all runs. Nothing is lost, because the next run resumes where they stopped.
     pub async fn stop(&self, actor: Actor, plan: Uuid) -> Result<(), Error> {
         let kept = KeptPlan { state: State::Stopped, ..self.open(plan)? };
         let mut changes = vec![put_plan(plan, &kept)];
@@ -307,7 +312,8 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// These people, or all, work here from now on, and get their last run; or (`here` is false) at the old server again.
+    /// Cuts these users, or all, over to this server, which triggers their final run. If `cut_over`
+    /// is false, returns them to the source server.
     pub async fn switch(
         &self,
         actor: Actor,
@@ -328,7 +334,8 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// Ends a move, and removes its passwords. That happens by itself two weeks after the last person was switched.
+    /// Finishes a migration and deletes its passwords. This happens automatically two weeks after
+    /// the last user was cut over.
     pub async fn finish(&self, actor: Actor, plan: Uuid) -> Result<(), Error> {
         let mut kept = self.kept(plan)?;
         let mut changes = Vec::new();
@@ -347,7 +354,7 @@ impl Migrations {
         self.change(actor, changes).await
     }
 
-    /// Removes a move with its passwords and reports. What has come stays.
+    /// Deletes a migration with its passwords and reports. Imported data remains.
     pub async fn remove(&self, actor: Actor, plan: Uuid) -> Result<(), Error> {
         self.finish(actor.clone(), plan).await?;
         let all: Vec<_> = self.chosen(plan, None)?.into_iter().map(|(id, _)| id).collect();
@@ -355,7 +362,8 @@ impl Migrations {
         self.change(actor, vec![put(plan.as_bytes().to_vec(), None::<&KeptPlan>)]).await
     }
 
-    /// Folders of somebody's last run, and what did not come. It names folders and subjects.
+    /// Returns the report of a user's last run, which lists the folders and the items that were not
+    /// imported. It contains folder names and subjects.
     pub async fn report(&self, plan: Uuid, account: Uuid) -> Result<Report, Error> {
         let kept = self.kept(plan)?;
         self.chosen(plan, Some(&[account]))?;
@@ -366,7 +374,7 @@ impl Migrations {
         kept_plan(&self.directory, plan).ok_or(Error::NotFound("move"))
     }
 
-    /// A plan that is not finished.
+    /// Loads a migration, and fails if it is finished.
     fn open(&self, plan: Uuid) -> Result<KeptPlan, Error> {
         let kept = self.kept(plan)?;
         if kept.state == State::Finished {
@@ -436,7 +444,8 @@ impl Migrations {
     }
 }
 
-/// What lets a stopped move do what it is asked for.
+/// Returns the change that lets a stopped migration process requested runs, or `None` if it is not
+/// stopped.
 fn go_on(plan: Uuid, kept: KeptPlan) -> Option<Change> {
     let is_stopped = kept.state == State::Stopped;
     is_stopped.then(|| put_plan(plan, &KeptPlan { state: State::Prepared, ..kept }))

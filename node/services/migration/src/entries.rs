@@ -1,4 +1,5 @@
-//! Events, tasks, notes and contacts of a text, each as it is stored. Nobody is told of meetings among them.
+//! Splits iCalendar and vCard documents into events, tasks, notes and contacts in their stored
+//! form. No scheduling messages are sent for imported meetings.
 
 use std::sync::LazyLock;
 
@@ -8,44 +9,45 @@ use posthouse_groupware::{
 use posthouse_store::{BodyHash, Facts, FolderId, Message, Object, ObjectChange, Only};
 use uuid::Builder;
 
-/// Their names mean the same for everybody. Whose clock an event without one is told on matters to who looks at it, not here.
+/// The time zone database, whose names mean the same for all users. The zone of a floating time
+/// depends on the viewer and does not matter here.
 pub static ZONES: LazyLock<Zones> = LazyLock::new(Zones::default);
 
-/// Something that can be stored.
+/// A calendar or address book object that is ready to be stored.
 pub struct Entry {
-    /// What people know it by.
+    /// A label that identifies the object to a reader.
     pub label: String,
-    /// Its bytes.
+    /// The serialised object.
     pub text: Vec<u8>,
-    /// Their hash.
+    /// The hash of `text`.
     pub hash: BodyHash,
-    /// What a store has to know of it.
+    /// The metadata that the store indexes.
     pub facts: Facts,
-    /// When it was changed last, if it says so.
+    /// The last modification, if the object declares one.
     pub revised: Option<Revision>,
 }
 
 impl Entry {
-    /// What stores it, and sends nothing.
+    /// Returns the change that stores the object without sending any mail.
     pub fn put(self, folder: FolderId, name: String, only: Only) -> ObjectChange {
         let (object, facts, mail) = (Message(self.text.into()), self.facts, Vec::new());
         ObjectChange::Put { folder, name, object, facts, quiet: true, by: None, only, mail }
     }
 }
 
-/// What people know it by, and why it cannot be stored.
+/// The label of an object, and the reason why it cannot be stored.
 pub type Unfit = (String, String);
 
-/// One of a text.
+/// The result for one object of a document.
 pub type Found = Result<Entry, Unfit>;
 
-/// Why nothing of a text is taken.
+/// An error that rejects a whole document.
 #[derive(Debug, thiserror::Error)]
 pub enum Unread {
-    /// It is not of its kind.
+    /// The document is not valid in its format.
     #[error(transparent)]
     Invalid(#[from] Invalid),
-    /// It has so many entries, and so many are the most.
+    /// The document has too many objects. The values are the count and the limit.
     #[error("there are {0} entries in this file, and {1} are the most")]
     TooMany(usize, usize),
 }
@@ -54,7 +56,8 @@ fn too_many(count: usize, most: usize) -> Result<(), Unread> {
     if count <= most { Ok(()) } else { Err(Unread::TooMany(count, most)) }
 }
 
-/// A name that is the same when the same file comes again: or else everything would be there twice.
+/// Derives a UID that is the same each time the same file is imported, so that a second import
+/// creates no duplicates.
 fn uid(of: &[u8], number: usize) -> String {
     let mut hash = blake3::Hasher::new();
     hash.update(of).update(&number.to_be_bytes());
@@ -66,7 +69,7 @@ fn hashed(text: &[u8]) -> BodyHash {
     BodyHash(*blake3::hash(text).as_bytes())
 }
 
-/// The first of these lines that says something.
+/// Returns the value of the first of these properties that is present, truncated to 80 characters.
 fn label<'c>(parts: impl Iterator<Item = Component<'c>>, names: &[&str]) -> String {
     let parts: Vec<_> = parts.collect();
     let texts = names.iter().flat_map(|name| parts.iter().filter_map(|part| part.text(name)));
@@ -74,7 +77,7 @@ fn label<'c>(parts: impl Iterator<Item = Component<'c>>, names: &[&str]) -> Stri
     text.unwrap_or_default()
 }
 
-/// Those of a text in vCard. Takes a while for a large one.
+/// Parses a vCard document. This is slow for large documents.
 pub fn contacts(file: &[u8], most: usize) -> Result<Vec<Found>, Unread> {
     let cards = cards(file)?;
     too_many(cards.len(), most)?;
@@ -89,7 +92,7 @@ pub fn contacts(file: &[u8], most: usize) -> Result<Vec<Found>, Unread> {
     Ok(cards.into_iter().map(entry).collect())
 }
 
-/// Those of a text in iCalendar. Takes a while for a large one.
+/// Parses an iCalendar document. This is slow for large documents.
 pub fn objects(file: &[u8], most: usize) -> Result<Vec<Found>, Unread> {
     let (whole, mut number) = (hashed(file), 0);
     let texts = files::split(file, &ZONES, || {
@@ -100,7 +103,7 @@ pub fn objects(file: &[u8], most: usize) -> Result<Vec<Found>, Unread> {
     Ok(texts.into_iter().map(object).collect())
 }
 
-/// A text that is one object as it is.
+/// Parses an iCalendar document that is already a single object.
 pub(crate) fn object(text: Vec<u8>) -> Found {
     let unread = |error: Invalid| (String::new(), error.to_string());
     let mut calendar = Calendar::parse(&text).map_err(unread)?;
@@ -114,7 +117,8 @@ pub(crate) fn object(text: Vec<u8>) -> Found {
     Ok(Entry { label, hash: hashed(&text), text, facts, revised })
 }
 
-/// When an object that is stored was changed last; where it does not say so, when it was stored.
+/// Returns the last modification that a stored object declares, or otherwise the time at which it
+/// was stored.
 pub fn revision(object: &Object) -> Revision {
     let text = object.content.as_deref().unwrap_or_default();
     let said = match Calendar::parse(text) {

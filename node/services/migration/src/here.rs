@@ -1,4 +1,5 @@
-//! A mailbox on our side, asked as any mail program asks it.
+//! The local mailbox that a migration writes to. It is accessed with the same store requests that
+//! serve mail clients.
 
 use posthouse_cluster::GroupId;
 use posthouse_import::Trouble;
@@ -7,16 +8,17 @@ use posthouse_store::{
     StoreError, Stores, UidSet,
 };
 
-/// Why something does not go on.
+/// An error that stops a run or part of one.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Fault {
-    /// The other side.
+    /// The source failed.
     #[error(transparent)]
     There(#[from] Trouble),
-    /// Our store says no.
+    /// The local store refused a request.
     #[error("{0}")]
     Refused(Refusal),
-    /// Our store says nothing, or another node is at the same work: the run begins again in a moment.
+    /// The local store is unavailable, or another node is doing the same work. The run restarts
+    /// shortly.
     #[error("{0}")]
     Interrupted(String),
 }
@@ -27,12 +29,12 @@ impl From<StoreError> for Fault {
     }
 }
 
-/// For an answer of another kind than the request has.
+/// Returns the error for a store response that does not match the request.
 pub(crate) fn wrong<T>() -> Result<T, Fault> {
     Err(Fault::Interrupted("the store gave a wrong answer".into()))
 }
 
-/// What the store has refused, apart from all else that goes wrong.
+/// Separates a refusal by the store from all other errors.
 pub(crate) fn refusal<T>(result: Result<T, Fault>) -> Result<Result<T, Refusal>, Fault> {
     match result {
         Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
@@ -44,7 +46,7 @@ pub(crate) fn refusal<T>(result: Result<T, Fault>) -> Result<Result<T, Refusal>,
 pub(crate) struct Here {
     pub stores: Stores,
     pub mailbox: MailboxId,
-    /// Of a mailbox that the directory does not know.
+    /// The store of a mailbox that is not in the directory.
     pub store: Option<GroupId>,
 }
 
@@ -56,7 +58,7 @@ impl Here {
         }
     }
 
-    /// With an id that was noted before.
+    /// Sends a request with an id that was recorded in the ledger beforehand.
     pub(crate) async fn call(
         &self,
         call: (RequestId, u64),
@@ -79,7 +81,6 @@ impl Here {
         }
     }
 
-    /// Those of mail.
     pub(crate) async fn folders(&self) -> Result<Vec<Folder>, Fault> {
         let Response::Folders(mut all) =
             self.ask(Request::Folders { mailbox: self.mailbox }).await?
@@ -98,7 +99,7 @@ impl Here {
         }
     }
 
-    /// None, if the folder is gone.
+    /// Returns the items with these UIDs. The result is empty if the folder no longer exists.
     pub(crate) async fn items(&self, folder: FolderId, uids: &UidSet) -> Result<Vec<Item>, Fault> {
         let (mailbox, parts, mut all) = (self.mailbox, Parts::default(), Vec::new());
         for ranges in uids.0.chunks(Request::MAX_ITEMS) {
@@ -119,7 +120,6 @@ impl Here {
         Ok(all)
     }
 
-    /// What the quota leaves.
     pub(crate) async fn room(&self) -> Result<Room, Fault> {
         let Response::Quota { usage, quota } =
             self.ask(Request::Quota { mailbox: self.mailbox }).await?
@@ -145,7 +145,7 @@ impl Room {
         self.items > 0 && size <= self.bytes
     }
 
-    /// Whether there was room for a message.
+    /// Deducts a message from the remaining quota, and returns whether it fits.
     pub(crate) fn take(&mut self, size: u64) -> bool {
         let fits = self.has(size);
         if fits {

@@ -1,4 +1,4 @@
-//! An IMAP server as administrators describe it, made into one person's account there.
+//! Builds the IMAP account of one user from the server settings that the administrator entered.
 
 use posthouse_import::{
     Source, Trouble,
@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{Security, SignOn, origin::Whose};
 
-/// The fields of [`crate::Origin::Imap`].
+/// The fields of [`crate::MigrationSource::Imap`].
 pub(crate) struct Server<'a> {
     pub host: &'a str,
     pub port: u16,

@@ -1,5 +1,6 @@
-//! What a move has brought for one person. It is a list of notes, kept as messages of a mailbox that belongs to nobody: so it is replicated
-//! like mail, and takes no memory of the directory. See decision 28.
+//! Records what a migration has imported for one user. The ledger is a list of records that are
+//! stored as messages in a mailbox without an owner, so it is replicated like mail and uses none of
+//! the directory's memory. See decision 28.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,15 +17,15 @@ use crate::{
     here::{Fault, Here, refusal, wrong},
 };
 
-/// Folders that every mailbox has.
+/// The ledger uses folders that every mailbox has.
 const NOTES: &str = "INBOX";
 const REPORT: &str = "Drafts";
-/// No text, so that nobody looks for words in it.
+/// The media type is not text, so that the records are not added to the full-text index.
 const HEADER: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
-/// So many notes wait at most.
+/// Maximum number of records that are buffered before they are written.
 const WAITING: usize = 2000;
 
-/// Half of the hash of some bytes.
+/// The first half of a content hash.
 pub(crate) type Hash = Uuid;
 
 pub(crate) fn short(hash: BodyHash) -> Hash {
@@ -35,29 +36,30 @@ pub(crate) fn hash(bytes: &[u8]) -> Hash {
     short(BodyHash(*blake3::hash(bytes).as_bytes()))
 }
 
-/// A message that has come. It stays noted when it is moved or deleted here.
+/// A message that has been imported. Its record remains if the message is moved or deleted locally.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Brought {
     #[serde(rename = "h")]
     pub hash: Hash,
-    /// As it was listed there.
+    /// The size that the source listed.
     #[serde(rename = "s")]
     pub size: u64,
-    /// There, when they were last followed.
+    /// The flags in the source at the last synchronisation.
     #[serde(rename = "f")]
     pub flags: Flags,
-    /// Folder and uid here.
+    /// The local folder id and UID.
     #[serde(rename = "p")]
     pub place: (u64, Uid),
-    /// Otherwise it was here already, and is left alone.
+    /// If this is false, the message already existed locally and is never modified.
     #[serde(rename = "o")]
     pub is_ours: bool,
 }
 
-/// The objects of an entry.
+/// The objects that were imported from one source item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Held {
-    /// `None`: some did not come, so it is read again.
+    /// The version of the item. `None` means that some objects failed, so the item is fetched
+    /// again.
     pub version: Option<String>,
     pub objects: Vec<HeldObject>,
 }
@@ -66,44 +68,46 @@ pub(crate) struct Held {
 pub(crate) struct HeldObject {
     pub ident: String,
     pub folder: u64,
-    /// Of its bytes there.
+    /// The hash of the object's content in the source.
     pub hash: Hash,
 }
 
-/// Where a folder of the other side went.
+/// The mapping from a source folder to a local folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Link {
     pub origin: Hash,
     pub here: u64,
-    /// By the move.
+    /// Whether the migration created the local folder.
     pub is_made: bool,
-    /// There, when that was last followed.
+    /// The subscription state in the source at the last synchronisation.
     pub subscribed: bool,
 }
 
-/// An append that is about to be asked for.
+/// An append that is about to be requested.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Intent {
     pub shelf: Hash,
-    /// The folder here, and a uid below all that the append can get.
+    /// The local folder, and a lower bound for the UIDs that the append can assign.
     pub from: (u64, Uid),
     pub messages: Vec<(String, Brought)>,
 }
 
-/// The first field names a folder there; of the last two, the request.
+/// One record of the ledger. The first field identifies the source folder, or the request in
+/// `AppendIntent` and `Outcome`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Note {
-    /// The INBOX here. With another one the mailbox has begun anew, and nothing that was noted holds.
+    /// The id of the local INBOX. A different id means that the mailbox was recreated, which
+    /// invalidates all earlier records.
     Mailbox(u64),
     Folder(Hash, Option<Link>),
     Message(Hash, String, Option<Brought>),
     Objects(Hash, String, Option<Held>),
     Intent(Uuid, Intent),
-    /// The folder, and for each message its uid, or 0 if it did not come.
+    /// The result of an append: the folder, and the UID of each message, or 0 if it was not stored.
     Outcome(Uuid, u64, Vec<Uid>),
 }
 
-/// What came of one folder there, by the keys of its entries.
+/// What has been imported from one source folder, by item key.
 #[derive(Default)]
 pub(crate) struct Shelf {
     pub link: Link,
@@ -111,14 +115,14 @@ pub(crate) struct Shelf {
     pub objects: HashMap<String, Held>,
 }
 
-/// All notes, read.
+/// The state that results from replaying all records.
 pub(crate) struct Ledger {
     book: Book,
     pub inbox: Option<u64>,
     pub shelves: BTreeMap<Hash, Shelf>,
-    /// Those without an outcome.
+    /// The intents that have no outcome yet.
     pub intents: BTreeMap<Uuid, Intent>,
-    /// The uid that our next notes get, unless somebody else writes.
+    /// The UID that the next batch of records receives, unless another node writes first.
     next: Uid,
     waiting: Vec<Note>,
 }
@@ -161,12 +165,12 @@ impl Ledger {
         }
     }
 
-    /// Writes if many notes wait.
     pub(crate) async fn ease(&mut self) -> Result<(), Fault> {
         if self.waiting.len() >= WAITING { self.write().await } else { Ok(()) }
     }
 
-    /// Writes the notes that wait. Of two nodes that both think that the work is theirs, at least one learns it here, before it stores mail.
+    /// Writes the pending records. If two nodes both believe that they own the run, at least one of
+    /// them detects the conflict here, before it stores any mail.
     pub(crate) async fn write(&mut self) -> Result<(), Fault> {
         if self.waiting.is_empty() {
             return Ok(());
@@ -184,7 +188,7 @@ fn sealed(value: &impl Serialize) -> Vec<u8> {
     [HEADER, &serde_json::to_vec(value).unwrap_or_default()].concat()
 }
 
-/// The mailbox with the notes and the last report.
+/// The mailbox that stores the ledger records and the latest report.
 #[derive(Clone)]
 pub(crate) struct Book(Here);
 
@@ -220,7 +224,7 @@ impl Book {
             .map_err(|error| Fault::Interrupted(format!("a note cannot be read: {error}")))
     }
 
-    /// Makes it if it is not there.
+    /// Loads the ledger, and creates its mailbox if necessary.
     pub(crate) async fn open(&self) -> Result<Ledger, Fault> {
         if self.folder(NOTES).await?.is_none() {
             let (mailbox, quota) = (self.0.mailbox, Quota::default());
@@ -252,7 +256,8 @@ impl Book {
         read.await.map_err(|fault| fault.to_string())
     }
 
-    /// The one before stays, for whoever reads it at this moment.
+    /// Stores a report. The previous report is kept, because a reader may be fetching it at this
+    /// moment.
     pub(crate) async fn put_report(&self, report: &Report) -> Result<(), Fault> {
         let Some((folder, mut before)) = self.reports().await? else { return Ok(()) };
         let message = sealed(report);

@@ -1,12 +1,12 @@
-//! Moving in and out: brings what other servers and files have into mailboxes, and writes mailboxes as files.
+//! Imports data from other servers and from files into mailboxes, and exports mailboxes as files.
 //!
-//! | what | where |
+//! | purpose | location |
 //! | --- | --- |
-//! | what administrators ask for, on any node | [`Migrations`] |
-//! | who is next, on the node that does the work | [`Runner`] |
-//! | one run for one person | `run`, with `mail` and `objects` |
-//! | what was brought | `ledger` |
-//! | mailboxes as files | [`out`] |
+//! | administrative operations, on any node | [`Migrations`] |
+//! | scheduling, on the node that does the work | [`MigrationScheduler`] |
+//! | one run for one user | `run`, with `mail` and `objects` |
+//! | the record of what has been imported | `ledger` |
+//! | mailbox export | [`export`] |
 #![forbid(unsafe_code)]
 
 mod control;

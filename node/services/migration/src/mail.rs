@@ -1,5 +1,7 @@
-//! The mail of one origin. First all folders are compared with the ledger; then what is new is fetched. By its bytes it may turn out to be
-//! a message that is missing elsewhere (moved, or numbered anew), or one that is here already. What is still missing then was deleted.
+//! Imports the mail of one source. All folders are first compared with the ledger, and then new
+//! items are fetched. The content hash may show that a new item is a message that is missing
+//! elsewhere, because it was moved or renumbered, or one that already exists locally. Messages that
+//! are still missing afterwards were deleted in the source.
 
 mod append;
 mod folders;
@@ -22,49 +24,51 @@ use crate::{
 };
 pub(crate) use append::recover;
 
-/// A folder there.
+/// A source folder that is being synchronised.
 struct There<'a> {
     folder: &'a Folder,
     shelf: Hash,
-    /// What it is called here, if it has to be made.
+    /// The local name to use if the folder has to be created.
     name: String,
-    /// So many messages were new when it was compared.
+    /// The number of new messages at the time of the comparison.
     new: u64,
-    /// It was listed whole then.
+    /// The listing used for the comparison was complete.
     is_sure: bool,
 }
 
-/// A message that was brought, and is not listed any more.
+/// An imported message that the source no longer lists.
 struct Missing {
     shelf: Hash,
     key: String,
     brought: Brought,
-    /// Its folder was listed whole, or is gone.
+    /// The message's folder was listed completely, or no longer exists.
     is_sure: bool,
-    /// It is removed here unless it turns up.
+    /// The local copy is deleted unless the message is found elsewhere.
     may_go: bool,
 }
 
 struct Mail<'a> {
     visit: &'a Visit<'a>,
     ledger: &'a mut Ledger,
-    /// Folders here.
+    /// The local folders, by id.
     ours: HashMap<u64, posthouse_store::Folder>,
     missing: HashMap<Hash, Vec<Missing>>,
-    /// For each shelf, the keys that its last listing lacked.
+    /// For each source folder, the keys that were absent from its last listing.
     missed: HashMap<Hash, HashSet<String>>,
-    /// For folders here, the messages that did not come from this origin; read when first needed.
+    /// For each local folder, the messages that did not come from this source. They are loaded on
+    /// first use.
     others: HashMap<u64, HashMap<Hash, Vec<Uid>>>,
-    /// Sizes of new messages that could not be read: each may be one of the missing.
+    /// The sizes of new messages that could not be imported. Each of them may be one of the missing
+    /// messages.
     unread: HashSet<u64>,
-    /// Whether all folders were read.
+    /// Whether all folders were read completely.
     is_whole: bool,
-    /// Shelves where deleting all is usual.
+    /// The Trash and Junk folders, in which deleting everything is normal.
     bins: HashSet<Hash>,
     room: Room,
 }
 
-/// Flags as the store takes them.
+/// Returns the item's flags, without the keywords that the store would reject.
 fn flags(entry: &Entry) -> Flags {
     let is_taken = |word: &&String| {
         (1..=Flags::MAX_KEYWORD).contains(&word.len())
@@ -111,10 +115,10 @@ pub(crate) async fn bring(
     }
     let listed = all.iter().map(|there| there.shelf).collect();
     mail.miss_folders(&listed);
-    // a message that was moved while the folders were listed is in none of the lists
+    // A message that was moved while the folders were being listed may be in none of the listings.
     let looks_again = run.is_last && !mail.missing.is_empty();
     for there in &all {
-        // nothing is deleted on the word of one listing
+        // Nothing is deleted on the evidence of a single listing.
         let lacks = run.follows && mail.missed.get(&there.shelf).is_some_and(|it| !it.is_empty());
         if there.new == 0 && !looks_again && !lacks {
             continue;
@@ -134,7 +138,8 @@ pub(crate) async fn bring(
 }
 
 impl Mail<'_> {
-    /// What is wrong with one folder is named, and the next one is read.
+    /// Reports an error that affects only one folder, so that the import continues. Other errors
+    /// are returned.
     fn go_on(&mut self, folder: &Folder, result: Result<(), Fault>) -> Result<(), Fault> {
         let why = match result {
             Err(Fault::There(Trouble::Folder(why))) => why,
@@ -150,7 +155,7 @@ impl Mail<'_> {
         self.ledger.shelves.get(&shelf)?.messages.get(&entry.key)
     }
 
-    /// Counts, notes what is missing, and follows flags.
+    /// Lists a folder, counts its messages, records the missing ones and synchronises flags.
     async fn compare(&mut self, source: &mut Patient, there: &mut There<'_>) -> Result<(), Fault> {
         let (run, folder) = (self.visit.run, there.folder);
         let listing = source.list(folder).await?;
@@ -173,7 +178,8 @@ impl Mail<'_> {
         Ok(())
     }
 
-    /// Notes what a listing lacks, and forgets what only the one before has lacked.
+    /// Records the messages that a listing lacks, and clears those that only the previous listing
+    /// lacked.
     fn miss(&mut self, shelf: Hash, but: &HashSet<&str>, is_sure: bool, may_go: bool) {
         let missed = self.missed.entry(shelf).or_default();
         if missed.extract_if(|key| but.contains(key.as_str())).count() > 0 {
@@ -203,7 +209,8 @@ impl Mail<'_> {
         }
     }
 
-    /// The new entries of a folder, without those that are too large. It is listed again, and need not be as it was.
+    /// Returns the new items of a folder, except those that are too large. The folder is listed
+    /// again, and may have changed since the comparison.
     async fn news(&mut self, source: &mut Patient, there: &There<'_>) -> Result<Vec<Entry>, Fault> {
         let Listing { found: mut entries, problems } = source.list(there.folder).await?;
         let keys: HashSet<&str> = entries.iter().map(|entry| entry.key.as_str()).collect();
@@ -232,7 +239,8 @@ impl Mail<'_> {
         self.visit.run.tally.missing(&called(there.folder), &described(there.folder, entry), why);
     }
 
-    /// Fetches each portion while the one before is stored.
+    /// Copies the new messages of a folder. Each batch is fetched while the previous one is being
+    /// stored.
     async fn copy(&mut self, source: &mut Patient, there: &There<'_>) -> Result<(), Fault> {
         let mut entries = self.news(source, there).await?;
         self.room = self.visit.run.here.room().await?;
@@ -240,7 +248,8 @@ impl Mail<'_> {
         if self.missing.is_empty()
             && (target.is_none() || self.others(target.unwrap_or(0)).await?.is_empty())
         {
-            // nothing of it can be here already, so what has no room is not fetched
+            // None of the items can already exist locally, so those that exceed the quota are not
+            // fetched.
             let mut room = self.room;
             for entry in entries.extract_if(.., |entry| !room.take(entry.size)) {
                 self.fail(there, &entry, Room::FULL);

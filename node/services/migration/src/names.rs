@@ -1,20 +1,20 @@
-//! What folders of mail are called here. No IO.
+//! Maps the names of source mail folders to local names. This module performs no I/O.
 
 use std::collections::{HashMap, HashSet};
 
 use posthouse_import::{Folder, Role};
 use posthouse_store::FolderUse;
 
-/// What the store takes, less room for a number behind a name.
+/// The store's limits, reduced to leave room for a numeric suffix.
 const MAX_LEVEL: usize = 245;
 const MAX_NAME: usize = 1900;
 const MAX_LEVELS: usize = 60;
 
-/// The name here.
+/// The local name of a source folder.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub name: String,
-    /// It could not stay as it was.
+    /// The name had to be changed to be valid.
     pub is_mended: bool,
 }
 
@@ -30,7 +30,8 @@ fn told(role: Role) -> Option<FolderUse> {
     })
 }
 
-/// What each folder is for: what the other side says, and where it says that of none, what the name tells.
+/// Returns the special use of each folder. A use that the source assigns to no folder is inferred
+/// from the folder names.
 pub(crate) fn uses(folders: &[Folder]) -> Vec<Option<FolderUse>> {
     let taken: HashSet<_> = folders.iter().filter_map(|folder| told(folder.role)).collect();
     let by_name = |folder: &Folder| match folder.path.as_slice() {
@@ -46,7 +47,8 @@ fn level(name: &str) -> String {
     if name.trim().is_empty() { "_".into() } else { name.into() }
 }
 
-/// Names for all folders. `ours`: what the folder for each use is called here. Those below a special one go below ours.
+/// Returns the local name of each folder. `local_names` has the name of the local folder for each
+/// special use. Children of a special-use folder are placed under the corresponding local folder.
 pub(crate) fn names(folders: &[Folder], ours: &HashMap<FolderUse, String>) -> Vec<Named> {
     let uses = uses(folders);
     let special = folders.iter().zip(&uses);
@@ -74,7 +76,7 @@ pub(crate) fn names(folders: &[Folder], ours: &HashMap<FolderUse, String>) -> Ve
         }
     };
     let mut all: Vec<Named> = folders.iter().map(named).collect();
-    // what was apart there stays apart
+    // Folders that are distinct in the source must remain distinct.
     let whole = all.iter().filter(|named| !named.is_mended);
     let mut taken: HashMap<String, u32> = whole.map(|named| (named.name.clone(), 1)).collect();
     for named in all.iter_mut().filter(|named| named.is_mended) {

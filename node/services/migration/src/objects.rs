@@ -1,4 +1,5 @@
-//! The calendars and address books of one origin. Objects are known by their UIDs; one that was changed or deleted here is left so.
+//! Imports the calendars and address books of one source. Objects are identified by UID, and local
+//! changes and deletions are preserved.
 
 mod folders;
 
@@ -20,16 +21,16 @@ use crate::{
     tally::{called, described},
 };
 
-/// Most objects of one entry.
+/// Maximum number of objects in one source item.
 const MAX_OBJECTS: usize = 200_000;
-/// So many are stored at a time: they share the syncs of the disk.
+/// The number of objects that are stored concurrently, so that they share disk syncs.
 const AT_ONCE: usize = 64;
 
-/// A folder there.
+/// A source folder that is being synchronised.
 struct There<'a> {
     folder: &'a Folder,
     shelf: Hash,
-    /// It goes into the folder of its kind that everybody has.
+    /// The folder is imported into the user's default folder of its kind.
     is_usual: bool,
 }
 
@@ -37,20 +38,23 @@ struct Objects<'a> {
     visit: &'a Visit<'a>,
     ledger: &'a mut Ledger,
     ours: Vec<ObjectFolder>,
-    /// Of folders here: name and bytes for each UID. Read when first needed.
+    /// For each local folder, the resource name and content hash by UID. They are loaded on first
+    /// use.
     stored: HashMap<u64, HashMap<String, (String, BodyHash)>>,
-    /// What had come before this run, by UID: to which folders, and its bytes there.
+    /// The objects that earlier runs imported, by UID, each with its local folders and its content
+    /// hash in the source.
     before: HashMap<String, Vec<(u64, Hash)>>,
-    /// Whether everything there was read.
+    /// Whether the source was read completely.
     is_whole: bool,
 }
 
-/// What an object is called that the move has brought.
+/// Returns the resource name for an imported object.
 fn name_of(ident: &str, is_card: bool) -> String {
     format!("moved-{}.{}", hash(ident.as_bytes()).simple(), if is_card { "vcf" } else { "ics" })
 }
 
-/// What a server has stored alone keeps its bytes.
+/// Parses a fetched item into objects. A calendar object that a server stores as a single resource
+/// keeps its exact bytes.
 fn read(fetched: Fetched, is_cards: bool, is_server: bool) -> Result<Vec<Found>, String> {
     let text = match fetched {
         Fetched::Bytes(text) => text,
@@ -110,7 +114,8 @@ impl Objects<'_> {
         self.ledger.shelves.get(&shelf)?.objects.get(&entry.key)
     }
 
-    /// Returns the keys that it has. `left` gets what changed entries had before.
+    /// Imports one folder and returns the keys of its items. Objects that changed items no longer
+    /// contain are added to `superseded`.
     async fn folder(
         &mut self,
         source: &mut Patient,
@@ -204,7 +209,7 @@ impl Objects<'_> {
             let now: HashSet<_> =
                 held.objects.iter().map(|it| (it.folder, it.ident.clone())).collect();
             let old = old.into_iter().filter(|it| !now.contains(&(it.folder, it.ident.clone())));
-            // what could not be read is not taken for deleted
+            // Objects of an item that could not be imported completely are not treated as deleted.
             if held.version.is_some() {
                 left.extend(old)
             } else {
@@ -217,7 +222,7 @@ impl Objects<'_> {
         Ok(())
     }
 
-    /// Makes changes side by side; for each, why it was refused.
+    /// Applies the changes concurrently, and returns the refusal, if any, for each.
     async fn ask(&self, changes: Vec<ObjectChange>) -> Result<Vec<Option<Refusal>>, Fault> {
         let run = self.visit.run;
         let mailbox = run.here.mailbox;
@@ -236,7 +241,8 @@ impl Objects<'_> {
         object: &entries::Entry,
     ) -> Result<HeldObject, Fault> {
         let (ident, hash) = (object.facts.ident.clone(), short(object.hash));
-        // a calendar that was deleted here is not made again for what it had
+        // A calendar that was deleted locally is not recreated for objects that it already
+        // contained.
         let link = self.ledger.shelves.get(&there.shelf).map(|shelf| shelf.link.here);
         let is_gone = |folder: &u64| self.ours.iter().all(|ours| ours.id.0 != *folder);
         let had = |folder: &u64| {
@@ -249,7 +255,8 @@ impl Objects<'_> {
         Ok(HeldObject { ident, folder, hash })
     }
 
-    /// What has to be done for an object that is new or has changed there.
+    /// Returns the change, if any, that is needed for an object that is new or has changed in the
+    /// source.
     async fn change(
         &mut self,
         there: &There<'_>,
@@ -262,7 +269,7 @@ impl Objects<'_> {
         let Some((name, body)) = self.stored(noted.folder).await?.get(&noted.ident).cloned() else {
             for (folder, _) in before {
                 if !self.stored(folder).await?.contains_key(&noted.ident) {
-                    // deleted or moved here
+                    // The object was deleted or moved locally.
                     return Ok(None);
                 }
             }

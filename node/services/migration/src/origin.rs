@@ -1,4 +1,4 @@
-//! Where things come from, and how that is opened for one person.
+//! Describes migration sources, and opens them for one user.
 
 use std::path::Path;
 
@@ -13,112 +13,113 @@ use utoipa::ToSchema;
 
 use crate::imap::Server;
 
-/// A server, or files.
+/// A migration source: a server or a set of files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[schema(as = MigrationOrigin)]
 pub enum Origin {
-    /// Mail by IMAP.
+    /// Mail on an IMAP server.
     Imap {
-        /// Name or address.
+        /// The host name or IP address.
         host: String,
-        /// Usually 993 with `tls`, else 143.
+        /// The port, usually 993 with `tls` and otherwise 143.
         port: u16,
-        /// How the line is protected.
+        /// The transport security of the connection.
         #[serde(default)]
         security: Security,
-        /// SHA-256 of a certificate that is trusted whoever has signed it.
+        /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
         #[serde(default)]
         fingerprint: Option<String>,
-        /// Whose password opens the mailboxes.
+        /// How to sign in to the mailboxes.
         #[serde(default)]
         sign_on: SignOn,
     },
-    /// Calendars and contacts by CalDAV and CardDAV.
+    /// Calendars and contacts on a CalDAV or CardDAV server.
     Dav {
-        /// The server, or where a person's collections are; 4 at most. `{name}` stands for the person's name there, `{local}` and
-        /// `{domain}` for its parts.
+        /// Up to 4 URLs of the server or of a user's collections. `{name}` stands for the user name
+        /// on the source server, and `{local}` and `{domain}` for its parts.
         urls: Vec<String>,
-        /// SHA-256 of a certificate that is trusted whoever has signed it.
+        /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
         #[serde(default)]
         fingerprint: Option<String>,
-        /// Who signs on for everybody; the URLs must name the person then. Without one, each person's own password is used.
+        /// The account that signs in on behalf of all users. The URLs must then contain a
+        /// placeholder for the user. If this is not set, each user's own password is used.
         #[serde(default)]
         administrator: Option<String>,
     },
-    /// Files, in a folder or with a name for each person: mbox, Maildir, `.eml`, Kerio's store, PST, `.ics`, `.vcf`.
+    /// Files, with one directory or file name per user: mbox, Maildir, `.eml`, the Kerio Connect
+    /// store, PST, `.ics` or `.vcf`.
     Files {
-        /// Where they lie. The origin's password is its secret.
+        /// The location of the files. The source's password is used as the secret for the location.
         place: Location,
     },
 }
 
-/// How the line to an IMAP server is protected.
+/// The transport security of the connection to an IMAP server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationSecurity)]
 pub enum Security {
-    /// TLS from the beginning.
+    /// Implicit TLS.
     #[default]
     Tls,
-    /// STARTTLS; nothing is sent without it.
+    /// Mandatory STARTTLS. No credentials are sent without it.
     Starttls,
-    /// Not at all: passwords and mail can be read on the way.
+    /// No encryption. Passwords and mail can be read in transit.
     None,
 }
 
-/// Whose password opens the mailboxes of an IMAP server.
+/// How to sign in to the mailboxes of an IMAP server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "by", rename_all = "snake_case")]
 #[schema(as = MigrationSignOn)]
 pub enum SignOn {
-    /// Each person's own.
+    /// With each user's own password.
     #[default]
     Own,
-    /// An administrator's, who acts for each person (SASL PLAIN): Dovecot, Zimbra, Cyrus.
+    /// As an administrator who acts on behalf of each user (SASL PLAIN). Dovecot, Zimbra and Cyrus
+    /// support this.
     Administrator {
-        /// The administrator.
+        /// The administrator's user name.
         name: String,
     },
-    /// That of a master user of Dovecot: `person*master`.
+    /// As a Dovecot master user: `user*master`.
     Master {
-        /// The master user.
+        /// The name of the master user.
         name: String,
-        /// Between the two names, usually `*`.
+        /// The separator between the two names, usually `*`.
         separator: String,
     },
-    /// That of an account with full access to the mailboxes of Exchange: `DOMAIN/administrator/person`.
+    /// As an Exchange account with full access to the mailboxes: `DOMAIN/administrator/user`.
     Exchange {
-        /// `DOMAIN/administrator`.
+        /// The account name, as `DOMAIN/administrator`.
         name: String,
     },
-    /// The master password of Kerio Connect.
+    /// With the master password of Kerio Connect.
     Kerio,
-    /// The secret of an application that is registered with Microsoft 365.
+    /// With the client secret of an application that is registered in Microsoft 365.
     Microsoft {
-        /// Id of the tenant.
+        /// The tenant ID.
         tenant: String,
-        /// Id of the application.
+        /// The application (client) ID.
         client: String,
     },
 }
 
-/// Somebody for whom an origin is opened.
+/// The user for whom a source is opened, with the available credentials.
 pub(crate) struct Whose<'a> {
-    /// The name there.
+    /// The user name on the source server.
     pub login: &'a str,
-    /// Their own password.
     pub own: Option<&'a str>,
-    /// That of the origin's administrator.
     pub administrator: Option<&'a str>,
-    /// A folder of this node for what has to be unpacked.
+    /// A directory on this node for unpacking files.
     pub scratch: &'a Path,
-    /// The names there of all people of the move; needed for files only.
+    /// The source user names of all users of the migration. Only file sources need them.
     pub all: &'a [String],
 }
 
 impl Origin {
-    /// Where it is, for people.
+    /// Returns the location of the source, for display.
     pub fn address(&self) -> String {
         match self {
             Self::Imap { host, .. } => format!("imap://{host}"),
@@ -127,16 +128,17 @@ impl Origin {
         }
     }
 
-    /// Who gets a password, and how. One that is kept is used only while this stays the same.
+    /// Identifies where and how a password is sent. A stored password is used only while this value
+    /// stays the same.
     pub(crate) fn receiver(&self) -> String {
         let Self::Imap { host, port, security, sign_on, .. } = self else { return self.address() };
         let clear = if *security == Security::None { ", clear" } else { "" };
-        // this secret goes to Microsoft; the server gets only a token
+        // This secret is sent to Microsoft, and the server receives only a token.
         let token = if matches!(sign_on, SignOn::Microsoft { .. }) { ", token" } else { "" };
         format!("{host}:{port}{clear}{token}")
     }
 
-    /// Whether it is opened by each person's own password.
+    /// Returns whether the source is opened with each user's own password.
     pub(crate) fn takes_own_passwords(&self) -> bool {
         matches!(
             self,
@@ -144,13 +146,12 @@ impl Origin {
         )
     }
 
-    /// Whether it is a server. Its objects are stored byte for byte, and a folder that it has no more was deleted; a file that was taken
-    /// away says nothing.
+    /// Returns whether the source is a server. Objects from a server are stored byte for byte, and
+    /// a folder that disappears from it was deleted. A file that disappears implies no deletion.
     pub(crate) fn is_server(&self) -> bool {
         !matches!(self, Self::Files { .. })
     }
 
-    /// What is wrong with it.
     pub(crate) fn check(&self) -> Result<(), String> {
         match self {
             Self::Imap { host, port, security, fingerprint, sign_on } => {
@@ -165,7 +166,7 @@ impl Origin {
         }
     }
 
-    /// Without IO.
+    /// Creates the import source for one user, without any I/O.
     pub(crate) fn open(&self, whose: &Whose<'_>) -> Result<Box<dyn Source>, Trouble> {
         match self {
             Self::Imap { host, port, security, fingerprint, sign_on } => {

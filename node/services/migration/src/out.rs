@@ -1,10 +1,11 @@
-//! Moving out: mailboxes as files that other programs read, made while they are taken.
+//! Exports mailboxes as files that other software can read. The files are generated as the stream
+//! is consumed.
 //!
-//! | in the folder of each mailbox | what |
+//! | path in each mailbox's directory | content |
 //! | --- | --- |
 //! | `Mail/INBOX.mbox`, `Mail/Work/2026.mbox` or `Maildir/`, `Maildir/.Work.2026/` | mail |
-//! | `Calendars/`, `Tasks/`, `Notes/`, `Address books/` | an `.ics` or `.vcf` for each |
-//! | `Not exported.txt` | what is missing, if anything is |
+//! | `Calendars/`, `Tasks/`, `Notes/`, `Address books/` | one `.ics` or `.vcf` file per collection |
+//! | `Not exported.txt` | anything that could not be exported |
 
 mod mailbox;
 mod pack;
@@ -23,44 +24,42 @@ use utoipa::ToSchema;
 pub use self::unpack::Unpacker;
 use self::{mailbox::Names, pack::Sink};
 
-/// How mail is written.
+/// The file format for exported mail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = ExportFormat)]
 pub enum Format {
-    /// A file for each folder (mboxrd).
+    /// One file per folder (mboxrd).
     #[default]
     Mbox,
-    /// A file for each message (Maildir++).
+    /// One file per message (Maildir++).
     Maildir,
 }
 
-/// How the files become one stream.
+/// How the exported files are combined into one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = ExportPacking)]
 pub enum Packing {
-    /// ZIP, of any size.
+    /// A ZIP archive of any size.
     #[default]
     Zip,
-    /// For the command line, which writes the files while they come.
+    /// A stream for the command-line tool, which writes the files as they arrive.
     Pieces,
 }
 
-/// What was written.
+/// The counts of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Written {
-    /// Mailboxes.
     pub mailboxes: u64,
-    /// Messages.
     pub messages: u64,
-    /// Events, tasks, notes and contacts.
+    /// The number of events, tasks, notes and contacts.
     pub objects: u64,
-    /// Those that are damaged here, and named in `Not exported.txt`.
+    /// The number of damaged items, which are listed in `Not exported.txt`.
     pub missing: u64,
 }
 
-/// Why an export ended before its end.
+/// An error that aborts an export.
 #[derive(Debug, thiserror::Error)]
 enum Stop {
     #[error(transparent)]
@@ -71,25 +70,24 @@ enum Stop {
     Refused(String),
 }
 
-/// Mailboxes that are to be written. Rights are checked by the caller.
+/// An export of one or more mailboxes. The caller checks permissions.
 pub struct Export {
-    /// Where they are.
     pub stores: Stores,
-    /// Each with what its folder is called: an address.
+    /// The mailboxes, each with the address that names its directory.
     pub mailboxes: Vec<(MailboxId, String)>,
-    /// How mail is written.
     pub format: Format,
-    /// How the files are packed.
     pub packing: Packing,
-    /// In seconds since the Unix epoch.
+    /// The current time, in seconds since the Unix epoch.
     pub now: i64,
 }
 
 impl Export {
-    /// Most messages of a ZIP file with one file for each: their list is held in memory until its end.
+    /// Maximum number of messages in a Maildir export as ZIP. The archive's central directory stays
+    /// in memory until the end.
     pub const MAX_FILES: u64 = 500_000;
 
-    /// Whether there are more than [`Self::MAX_FILES`]. It also shows that the stores answer, while that can still be said.
+    /// Returns whether the export exceeds [`Self::MAX_FILES`]. This also verifies that the stores
+    /// respond, while an error can still be reported.
     pub async fn is_too_large(&self) -> Result<bool, StoreError> {
         let mut messages = 0;
         for (id, _) in &self.mailboxes {
@@ -100,7 +98,8 @@ impl Export {
             && messages > Self::MAX_FILES)
     }
 
-    /// Works as fast as the bytes are taken, and ends when nobody takes them. After an error the stream has no end that a reader accepts.
+    /// Starts the export, which proceeds as fast as the stream is read and stops when the receiver
+    /// is dropped. After an error, the stream lacks a valid ending, so readers reject it.
     pub fn begin(self) -> mpsc::Receiver<io::Result<Bytes>> {
         let (sender, receiver) = mpsc::channel(2);
         tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! People at work go first.
+//! Throttles migrations so that interactive users have priority.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -10,11 +10,12 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// Portions that all moves of a node store at a time: nobody's command waits behind more.
+/// The number of batches that all migrations on a node may store concurrently. A user's command
+/// never waits behind more than this.
 const AT_ONCE: usize = 2;
-/// For so long after a change in another mailbox, people count as being at work.
+/// How long users count as active after a change in a mailbox that is not being migrated.
 const BUSY: Duration = Duration::from_secs(2);
-/// Longest pause after a portion.
+/// Maximum delay after a batch.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 pub(crate) struct Pace {
@@ -25,7 +26,7 @@ pub(crate) struct Pace {
 
 struct Seen {
     events: broadcast::Receiver<Event>,
-    /// Mailboxes that runs are working on.
+    /// The mailboxes that runs are currently writing to.
     filled: HashSet<MailboxId>,
     last: Option<Instant>,
 }
@@ -52,7 +53,8 @@ impl Pace {
         Self { rate, turns: Semaphore::new(AT_ONCE), seen: Mutex::new(seen) }
     }
 
-    /// Says whether changes of a mailbox are a move's own from now on.
+    /// Sets whether changes to a mailbox are attributed to a migration from now on, instead of to
+    /// user activity.
     pub(crate) fn fills(&self, mailbox: MailboxId, is_filled: bool) {
         let mut seen = self.seen.lock();
         seen.is_busy();
@@ -67,7 +69,8 @@ impl Pace {
         self.seen.lock().is_busy()
     }
 
-    /// Stores a portion in its turn. While people are at work, the store is theirs alone for as long again.
+    /// Stores a batch when a permit is available. While users are active, the store is then left to
+    /// them for as long as the batch took.
     pub(crate) async fn store<T>(&self, bytes: u64, work: impl Future<Output = T>) -> T {
         self.rate.spend(bytes).await;
         let share = if self.is_busy() { AT_ONCE } else { 1 };

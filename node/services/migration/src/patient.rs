@@ -1,20 +1,22 @@
-//! A source that is asked again when its line drops.
+//! Wraps an import source and retries transient errors with backoff.
 
 use std::time::Duration;
 
 use posthouse_import::{Entry, Fetched, Folder, Listing, Source, Trouble};
 use tokio::time::sleep;
 
-/// Pauses before the same is asked again, in units.
+/// The delays between retries, in time units.
 const PAUSES: [u32; 6] = [0, 1, 2, 5, 15, 40];
-/// So often a question may end the line before it is taken for the cause.
+/// The number of times that a request may fail with a transient error before the request itself is
+/// considered the cause.
 const TRIES: usize = 3;
-/// Most entries and bytes that are fetched and stored in one go.
+/// Maximum number of items and of bytes that are fetched and stored as one batch.
 const PORTION: (usize, u64) = (250, 4 << 20);
-/// With so many bytes in hand no more of a portion is fetched: its sizes were wrong.
+/// Once this many bytes are buffered, the rest of a batch is not fetched, because the reported
+/// sizes were wrong.
 const MAX_HELD: usize = 256 << 20;
 
-/// Entries in portions.
+/// Splits items into batches.
 pub(crate) fn portions(mut entries: &[Entry]) -> Vec<&[Entry]> {
     let mut all = Vec::new();
     while !entries.is_empty() {
@@ -33,7 +35,8 @@ pub(crate) fn portions(mut entries: &[Entry]) -> Vec<&[Entry]> {
 pub(crate) struct Patient {
     source: Box<dyn Source>,
     unit: Duration,
-    /// Whether it has ever answered: a wrong address is told in seconds.
+    /// Whether the source has ever responded. Until then, fewer retries are made, so that a wrong
+    /// address is reported within seconds.
     has_answered: bool,
 }
 
@@ -42,7 +45,7 @@ impl Patient {
         Self { source, unit, has_answered: false }
     }
 
-    /// Also what waits for a server that is away.
+    /// Lists the folders. This is also used to wait for an unavailable server.
     pub(crate) async fn folders(&mut self) -> Result<Listing<Folder>, Trouble> {
         let most = if self.has_answered { PAUSES.len() } else { TRIES };
         for pause in PAUSES.into_iter().take(most) {
@@ -70,7 +73,8 @@ impl Patient {
         Err(Trouble::Folder(why))
     }
 
-    /// One message that ends the line each time does not keep the others from coming.
+    /// Fetches a batch. A batch that keeps failing is bisected, so that one message that always
+    /// breaks the connection does not block the others.
     pub(crate) async fn fetch(
         &mut self,
         folder: &Folder,
@@ -96,7 +100,7 @@ impl Patient {
                 Err(other) => return Err(other),
             };
             sleep(self.unit * PAUSES.get(tries).copied().unwrap_or(0)).await;
-            // only if the server answers otherwise can it be the message
+            // The message can be blamed only if the server responds to other requests.
             if tries > 0 || part.len() == 1 {
                 self.list(folder).await?;
             }

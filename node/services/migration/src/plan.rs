@@ -1,4 +1,4 @@
-//! What an administrator says of a move: from where, who, and how far each of them is.
+//! The configuration of a migration: its sources, its users and the cutover stage of each user.
 
 use posthouse_directory::{AccountId, Directory, Space};
 use serde::{Deserialize, Serialize};
@@ -7,24 +7,26 @@ use uuid::Uuid;
 
 use crate::Origin;
 
-/// What can be chosen of a move.
+/// The settings of a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationSettings)]
 pub struct Settings {
-    /// For people.
+    /// The display name of the migration.
     pub name: String,
-    /// Where mail, calendars and contacts are: 8 at most.
+    /// The sources of mail, calendars and contacts, at most 8.
     pub origins: Vec<Origin>,
-    /// So many people at a time, 1 to 32.
+    /// The number of users that are migrated concurrently, from 1 to 32.
     #[serde(default = "at_once")]
     pub at_once: u32,
-    /// Minutes from the end of a person's run to the next one.
+    /// The number of minutes between the end of a user's run and the start of the next.
     #[serde(default = "every_minutes")]
     pub every_minutes: u32,
-    /// The node that does the work: the one that has the files. Without one, the node that leads.
+    /// The node that runs the migration, which must have access to any source files. If this is not
+    /// set, the leader runs it.
     #[serde(default)]
     pub node: Option<u64>,
-    /// Whether mail for who is not switched goes on to the other server of their domain.
+    /// Whether mail for users who have not been cut over is relayed to the other server of their
+    /// domain (split-domain routing).
     #[serde(default)]
     pub shares_domain: bool,
 }
@@ -38,7 +40,7 @@ fn every_minutes() -> u32 {
 }
 
 impl Settings {
-    /// With what is usual.
+    /// Creates settings with default values.
     pub fn new(name: &str, origins: Vec<Origin>) -> Self {
         let (at_once, every_minutes) = (at_once(), every_minutes());
         Self {
@@ -52,92 +54,95 @@ impl Settings {
     }
 }
 
-/// What a move does without being asked.
+/// The state of a migration, which determines the runs that start automatically.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationState)]
 pub enum State {
-    /// Nothing is repeated.
+    /// There is no periodic synchronisation.
     #[default]
     Prepared,
-    /// Who is not switched is brought up to date again and again.
+    /// Users who have not been cut over are synchronised periodically.
     Running,
-    /// Nothing runs, no last run either.
+    /// No runs take place, including final runs.
     Stopped,
-    /// Over: the passwords are gone, the reports are there.
+    /// The migration is complete. Its passwords have been deleted, and its reports remain.
     Finished,
 }
 
-/// A move.
+/// A migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationPlan)]
 pub struct Plan {
-    /// Its id.
+    /// The ID of the migration.
     pub id: Uuid,
-    /// What was chosen.
+    /// The settings of the migration.
     pub settings: Settings,
-    /// What it does.
+    /// The state of the migration.
     pub state: State,
-    /// For each origin, whether the password of its administrator is there.
+    /// For each source, whether an administrator password is stored.
     pub has_passwords: Vec<bool>,
 }
 
-/// Where somebody works.
+/// The cutover stage of a user.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationStage)]
 pub enum Stage {
-    /// At the old server, where new mail goes. What changes there changes here.
+    /// The user works on the source server, which receives new mail. Changes there are synchronised
+    /// to this server.
     #[default]
     Before,
-    /// Here; the last run is not done yet.
+    /// The user works on this server, and the final run has not finished yet.
     Switching,
-    /// Here. A run that is asked for brings what is new there, and changes nothing else.
+    /// The user works on this server. A requested run imports new items and changes nothing else.
     Switched,
 }
 
-/// Somebody who moves.
+/// A user in a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationPerson)]
 pub struct Person {
-    /// The user here.
+    /// The ID of the local account.
     pub account: Uuid,
-    /// The name there.
+    /// The user name on the source server.
     pub login: String,
-    /// Whether a password of their own is kept.
+    /// Whether the user's own password is stored.
     pub has_password: bool,
-    /// How far they are.
+    /// The user's cutover stage.
     pub stage: Stage,
-    /// What the runs did.
+    /// The progress of the current or most recent run.
     pub progress: crate::Progress,
 }
 
-/// A plan as the directory has it. Key: its id.
+/// A migration as the directory stores it, keyed by its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptPlan {
     /// The settings of the migration.
     pub settings: Settings,
     /// The state of the migration.
     pub state: State,
-    /// Sealed, one for each origin; empty where there is none.
+    /// The sealed password for each source, which is empty if there is none.
     pub passwords: Vec<Vec<u8>>,
-    /// The store that remembers what was brought.
+    /// The store that contains the ledgers.
     pub store: u64,
 }
 
-/// A person as the directory has them. Key: plan, then account.
+/// A migration user as the directory stores it, keyed by the migration id followed by the account
+/// id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptPerson {
     /// The user name on the source server.
     pub login: String,
-    /// Sealed; empty: none.
+    /// The sealed password, which is empty if there is none.
     pub password: Vec<u8>,
-    /// The servers that it was entered for: it goes to no other.
+    /// The servers for which the password was entered. It is sent to no others.
     #[serde(default)]
     pub password_for: Vec<String>,
     /// The progress of the cutover for this user.
     pub stage: Stage,
-    /// Since when, in milliseconds.
+    /// The time at which the cutover was last requested or undone, in milliseconds since the Unix
+    /// epoch.
     pub since: u64,
 }
 
@@ -161,7 +166,7 @@ pub(crate) fn kept_person(directory: &Directory, plan: Uuid, account: Uuid) -> O
     serde_json::from_str(&directory.document(Space::Migration, &key(plan, account))?).ok()
 }
 
-/// Also those whose account is gone.
+/// Returns all users of a migration, including those whose account has been deleted.
 pub(crate) fn kept_people(directory: &Directory, plan: Uuid) -> Vec<(Uuid, KeptPerson)> {
     let all = directory.documents(Space::Migration, plan.as_bytes()).into_iter();
     all.filter_map(|(key, text)| {
@@ -170,7 +175,7 @@ pub(crate) fn kept_people(directory: &Directory, plan: Uuid) -> Vec<(Uuid, KeptP
     .collect()
 }
 
-/// How far somebody is in a move.
+/// Returns the cutover stage of a user in a migration.
 pub fn stage(directory: &Directory, plan: Uuid, account: AccountId) -> Option<Stage> {
     kept_person(directory, plan, account.0).map(|person| person.stage)
 }

@@ -1,146 +1,150 @@
-//! What runs have done, and what did not come.
+//! The progress of runs, and the reports of items that were not imported.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What a run does.
+/// The type of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationJob)]
 pub enum Job {
-    /// Signs on and counts. Stores nothing.
+    /// Signs in and counts the items. Nothing is stored.
     #[default]
     Survey,
-    /// Also says what would not come, and fetches a sample of each folder to tell the time. Stores nothing.
+    /// A dry run. It also reports the items that would not be imported, and fetches a sample of
+    /// each folder to estimate the duration. Nothing is stored.
     Rehearsal,
-    /// Brings what is new.
+    /// Imports new items.
     Copy,
 }
 
-/// What is going on for somebody.
+/// The status of a user's current or most recent run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationActivity)]
 pub enum Activity {
-    /// There was no run yet.
+    /// There has been no run yet.
     #[default]
     None,
-    /// A run was asked for and has not begun.
+    /// A run has been requested but has not started.
     Waiting,
-    /// A run is under way.
+    /// A run is in progress.
     Working,
-    /// The last run came to its end; `problems` says whether all came.
+    /// The last run completed. `problems` shows whether all items were imported.
     Done,
-    /// The last run did not: see `failure`.
+    /// The last run failed. See `failure`.
     Failed,
     /// The last run was stopped.
     Stopped,
 }
 
-/// So much.
+/// A quantity of migrated data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = MigrationAmount)]
 pub struct Amount {
-    /// Messages.
+    /// The number of messages.
     pub messages: u64,
-    /// Their bytes.
+    /// The total size of the messages, in bytes.
     pub bytes: u64,
-    /// Events, tasks, notes and contacts. A file of them counts as one until it is read.
+    /// The number of events, tasks, notes and contacts. A file of these counts as one until it has
+    /// been read.
     pub objects: u64,
 }
 
-/// The run that is under way for somebody, or the last one.
+/// The progress of a user's current or most recent run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = MigrationProgress)]
 pub struct Progress {
-    /// What is going on.
+    /// The status of the run.
     pub activity: Activity,
-    /// What the run does.
+    /// The type of the run.
     pub job: Job,
-    /// When it began, in milliseconds since the Unix epoch.
+    /// The start time, in milliseconds since the Unix epoch.
     pub began: Option<u64>,
-    /// When it ended.
+    /// The end time, in milliseconds since the Unix epoch.
     pub ended: Option<u64>,
-    /// Folders there.
+    /// The number of folders in the source.
     pub folders: u64,
-    /// What is there.
+    /// All items in the source.
     pub found: Amount,
-    /// What of it had not come when the run began.
+    /// The items that had not been imported when the run started.
     pub new: Amount,
-    /// What of that the run has dealt with: at its end, all.
+    /// The new items that the run has processed. At the end of the run, this equals `new`.
     pub done: Amount,
-    /// What the run has stored.
+    /// The items that the run has stored.
     pub brought: Amount,
-    /// Changes, moves and deletions there that it has followed.
+    /// The number of changes, moves and deletions in the source that the run has applied.
     pub followed: u64,
-    /// Things that did not come, or would not.
+    /// The number of items that were not imported, or would not be.
     pub problems: u64,
-    /// Why the run ended early.
+    /// The reason why the run ended early.
     pub failure: Option<String>,
-    /// Of a rehearsal: seconds that fetching all that is new would take.
+    /// For a dry run, the estimated number of seconds needed to fetch all new items.
     pub seconds: Option<u64>,
-    /// When the last run that copied came to its end.
+    /// The time at which the last copy run completed.
     pub copied: Option<u64>,
 }
 
-/// A folder there, and what becomes of it.
+/// A source folder and the local folder to which it is mapped.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationFolder)]
 pub struct FolderLine {
-    /// Its name there.
+    /// The name in the source.
     pub there: String,
-    /// Its name here.
+    /// The local name.
     pub here: String,
-    /// What it has.
+    /// All items in the folder.
     pub found: Amount,
-    /// What of it had not come when the run began.
+    /// The items that had not been imported when the run started.
     pub new: Amount,
 }
 
-/// Something that did not come, or not as it was.
+/// An item that was not imported, or was imported with changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationRemark)]
 pub struct Remark {
-    /// The folder there; may be empty.
+    /// The source folder, which may be empty.
     pub folder: String,
-    /// What it is about.
+    /// The affected item.
     pub what: String,
-    /// What is the matter, and what can be done.
+    /// The problem, and a remedy if there is one.
     pub why: String,
-    /// Whether something did not come. Each run tries it again.
+    /// Whether the item was not imported. Every run retries such items.
     pub is_missing: bool,
 }
 
-/// Of somebody's last run.
+/// The report of a user's last run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationReport)]
 pub struct Report {
-    /// What the run did.
+    /// The type of the run.
     pub job: Job,
-    /// The folders.
+    /// The source folders.
     pub folders: Vec<FolderLine>,
     /// The first 5,000 remarks.
     pub remarks: Vec<Remark>,
-    /// So many more there were.
+    /// The number of further remarks that were omitted.
     pub more: u64,
 }
 
-/// Progress, and what the next leader has to know beside it.
+/// The progress, and the additional state that the next leader needs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct KeptProgress {
     pub progress: Progress,
-    /// The last order that was carried out.
+    /// The id of the last run request that was carried out.
     pub order: Option<uuid::Uuid>,
-    /// When the last run that copied ended, well or not, and what plan and person were then.
+    /// The time at which the last copy run ended, successfully or not, and a fingerprint of the
+    /// migration and user at that time.
     pub tried: Option<(u64, String)>,
-    /// It will fail again until somebody does something. Trying a wrong password for days locks people out.
+    /// The run will keep failing until an administrator intervenes, so it is not retried. Retrying
+    /// a wrong password for days would lock the user out.
     pub is_stuck: bool,
 }
 
-/// A run that somebody has asked for.
+/// A run that an administrator has requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Order {
     pub id: uuid::Uuid,

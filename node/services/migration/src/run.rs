@@ -1,4 +1,4 @@
-//! One run for one person. It may be dropped at any point: the next one goes on from there.
+//! One run for one user. A run may be cancelled at any point, and the next run resumes from there.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -16,49 +16,51 @@ use crate::{
     tally::Tally,
 };
 
-/// So many may be all that there was, and yet have been deleted on purpose.
+/// Up to this many items may all disappear from the source and still be treated as deleted on
+/// purpose.
 pub(crate) const FEW: usize = 10;
 
-/// What is to be done, and with what.
+/// The parameters and resources of a run.
 pub(crate) struct Run {
     pub here: Here,
     pub book: Book,
     pub job: Job,
-    /// Whether changes, moves and deletions there are made here too.
+    /// Whether changes, moves and deletions in the source are also applied locally.
     pub follows: bool,
-    /// No run follows by itself.
+    /// No further run will start automatically.
     pub is_last: bool,
-    /// Largest message in bytes.
+    /// Maximum message size, in bytes.
     pub max_message: u64,
-    /// Of the pauses before something is asked again.
+    /// The unit of the retry delays.
     pub unit: Duration,
     pub pace: Arc<Pace>,
     pub clock: Arc<dyn Clock>,
     pub tally: Tally,
 }
 
-/// An origin, for one person.
+/// A source that has been opened for one user.
 pub(crate) struct Opened {
-    /// Of its address and the person's name there.
+    /// The hash of the source's address and the user's name on it.
     pub id: Hash,
     pub address: String,
     pub is_server: bool,
     pub source: Result<Box<dyn Source>, Trouble>,
 }
 
-/// A run, at one origin.
+/// The part of a run that handles one source.
 pub(crate) struct Visit<'a> {
     pub run: &'a Run,
     pub origin: Hash,
     pub is_server: bool,
-    /// The other origins of the plan. What is noted for none of them came from this one under an earlier name.
+    /// The other sources of the migration. Ledger records that belong to none of them came from
+    /// this source under an earlier name.
     pub others: HashSet<Hash>,
     /// Whether all folders were listed.
     pub is_whole: bool,
 }
 
 impl Visit<'_> {
-    /// What the ledger knows a folder by.
+    /// Returns the key under which the ledger records a source folder.
     pub(crate) fn shelf(&self, folder: &posthouse_import::Folder) -> Hash {
         let kind = [u8::from(folder.role.is_mail())];
         crate::ledger::hash(
@@ -66,7 +68,8 @@ impl Visit<'_> {
         )
     }
 
-    /// Whether so much is missing there that it is rather a mishap than somebody who tidies up.
+    /// Returns whether so much is missing from the source that an accident is more likely than
+    /// deliberate deletion. If so, a remark is added to the report.
     pub(crate) fn is_too_much(&self, gone: usize, of: usize, what: &str) -> bool {
         let is_too_much = (gone > 100 && gone * 2 > of) || (gone > FEW && gone == of);
         if is_too_much {
@@ -78,7 +81,8 @@ impl Visit<'_> {
 }
 
 impl Run {
-    /// One origin that fails does not keep the others from being read; the first failure is returned.
+    /// Imports from each source. A failing source does not prevent the others from being read, and
+    /// the first error is returned.
     pub(crate) async fn go(&self, origins: Vec<Opened>) -> Result<(), Fault> {
         let mut ledger = self.book.open().await?;
         let folders = self.here.folders().await?;

@@ -1,4 +1,5 @@
-//! Who is next. Everything that it decides by is in the directory, so any node can go on where another has stopped.
+//! Schedules migration runs. All scheduling state is in the directory, so any node can continue
+//! where another stopped.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -30,26 +31,28 @@ use crate::{
     tally::Tally,
 };
 
-/// Pauses in units: between looks, between two notes of progress, and after our own store was away.
+/// Intervals in time units: between polls, between progress updates, and before a restart after the
+/// local store was unavailable.
 const LOOK: u32 = 3;
 const TELL: u32 = 2;
 const INTERRUPTED: u32 = 2;
-/// Milliseconds after which a last run that failed is tried again, and after which a move ends that has switched everybody.
+/// The delay before a failed final run is retried, and the delay before a migration finishes once
+/// all its users have been cut over, in milliseconds.
 const AGAIN: u64 = 60_000;
 const OVER: u64 = 14 * 86_400_000;
 
-/// Does the work of all moves, on the node whose turn it is.
+/// Runs each migration that is assigned to this node.
 #[derive(Clone)]
 pub struct Runner {
     all: Migrations,
     node: u64,
     pace: Arc<Pace>,
     scratch: std::path::PathBuf,
-    /// A second; less in tests.
+    /// One second, or less in tests.
     pub(crate) unit: Duration,
 }
 
-/// Why there is a run.
+/// The reason for a run, in descending order of priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
     Switch,
@@ -57,7 +60,7 @@ enum Cause {
     Time,
 }
 
-/// One run.
+/// A run that is due.
 struct Task {
     id: Uuid,
     plan: Arc<KeptPlan>,
@@ -67,38 +70,40 @@ struct Task {
     job: Job,
 }
 
-/// Who does it, for the audit log and the trail.
+/// The actor name for the administrative and mailbox audit logs.
 const NAME: &str = "move from elsewhere";
 
 fn actor() -> Actor {
     Actor::System(NAME.into())
 }
 
-/// Differs when somebody has changed anything that a run depends on.
+/// Returns a value that changes whenever anything on which a run depends is changed.
 fn state_of(plan: &KeptPlan, person: &KeptPerson) -> String {
     hash(&serde_json::to_vec(&(plan, person)).unwrap_or_default()).to_string()
 }
 
 impl Runner {
-    /// For this node. What it stores counts towards `rate`.
+    /// Creates the scheduler for this node. The data that it stores counts towards `rate`.
     pub fn new(all: Migrations, node: u64, rate: CopyRate) -> Self {
         let pace = Arc::new(Pace::new(&all.stores, rate));
         let scratch = std::env::temp_dir().join(format!("posthouse-unpacked-{node}"));
         Self { all, node, pace, scratch, unit: Duration::from_secs(1) }
     }
 
-    /// With this folder for files that have to be unpacked. They may be larger than the machine's memory.
+    /// Sets the directory for unpacking files, which may be larger than the machine's memory.
     pub fn unpacking_in(self, scratch: std::path::PathBuf) -> Self {
         Self { scratch, ..self }
     }
 
-    /// Runs until it is dropped, and its runs with it.
+    /// Runs until the future is dropped, which also cancels its runs.
     pub async fn run(self) {
         let mut updates = self.all.directory.updates();
         let mut tasks = JoinSet::new();
-        // by account: one run for a mailbox at a time, whatever the plan
+        // The key is the account, so that a mailbox has only one run at a time across all
+        // migrations.
         let mut running = HashMap::<Uuid, (Uuid, Cause, Stage, AbortHandle)>::new();
-        // who is due, and since when that is known: looking at everybody after each run would take long for thousands
+        // The due runs are cached with the time at which they were computed, because checking
+        // thousands of users after each run would be slow.
         let mut queues = HashMap::<Uuid, (Instant, Vec<Task>)>::new();
         loop {
             queues.retain(|_, (at, due)| !due.is_empty() && at.elapsed() < self.unit * LOOK);
@@ -166,13 +171,13 @@ impl Runner {
         node == Some(NodeId(self.node)) && directory.has_quorum()
     }
 
-    /// Whether a run is still wanted.
+    /// Returns whether a run should still start or continue.
     fn holds(&self, id: Uuid, plan: &KeptPlan, account: Uuid, began: (Cause, Stage)) -> bool {
         let Some(person) = kept_person(&self.all.directory, id, account) else { return false };
         let is_on = matches!(plan.state, State::Prepared | State::Running);
         is_on
             && match began {
-                // it ends by changing the stage
+                // The final run itself changes the stage when it completes.
                 (Cause::Switch, _) => person.stage != Stage::Before,
                 (_, stage) if stage != person.stage => false,
                 (Cause::Order(_), _) => self.all.order(id, account).is_some(),
@@ -180,7 +185,8 @@ impl Runner {
             }
     }
 
-    /// The runs that are due, the most urgent first. Tidies up on the way.
+    /// Returns the runs that are due, most urgent first. It also finishes an expired migration,
+    /// removes deleted users and clears stale progress.
     async fn due(&self, id: Uuid, plan: &KeptPlan, is_busy: impl Fn(&Uuid) -> bool) -> Vec<Task> {
         let (all, now) = (&self.all, self.all.now().0);
         let people = kept_people(&all.directory, id);
@@ -301,7 +307,7 @@ impl Runner {
         }
     }
 
-    /// What notes the end of a run.
+    /// Returns the directory change that records the end of a run.
     fn ended(&self, task: &Task, mut kept: KeptProgress, result: &Result<(), Fault>) -> Change {
         let (now, mut changes) = (self.all.now().0, Vec::new());
         kept.progress.ended = Some(now);

@@ -1,4 +1,5 @@
-//! Whose mail still goes to the old server. It follows from plans and stages; the directory keeps it by user, for delivery.
+//! Determines the users whose mail is still routed to the source server. This is derived from the
+//! migrations and cutover stages, and the directory stores it per user for delivery.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +11,9 @@ use crate::{
     plan::{KeptPerson, KeptPlan},
 };
 
-/// `changes` with what they mean for the way of mail. Should only a part of them be made, mail comes here rather than to a server
-/// from which nothing is fetched any more.
+/// Returns `changes` together with the routing changes that they imply. They are ordered so that,
+/// if only some are applied, mail is delivered locally instead of to a server from which nothing is
+/// fetched any more.
 pub(crate) fn with_ways(directory: &Directory, changes: Vec<Change>) -> Vec<Change> {
     let kept = directory.documents(Space::Migration, &[]);
     let mut after: BTreeMap<&[u8], Option<&str>> =
@@ -22,7 +24,7 @@ pub(crate) fn with_ways(directory: &Directory, changes: Vec<Change>) -> Vec<Chan
         }
     }
     let (mut shares, mut there) = (None, BTreeSet::new());
-    // a plan comes right before its people
+    // In key order, each migration immediately precedes its users.
     for (key, text) in after.into_iter().filter_map(|(key, text)| Some((key, text?))) {
         let Some((plan, user)) = key.split_at_checked(16) else { continue };
         if let Ok(user) = Uuid::from_slice(user) {

@@ -1,4 +1,4 @@
-//! Progress and report of a run, while it is under way.
+//! Collects the progress and the report of a run while it is in progress.
 
 use parking_lot::Mutex;
 use posthouse_import::{Entry, Folder, Problem};
@@ -6,14 +6,14 @@ use posthouse_import::{Entry, Folder, Problem};
 use crate::{Amount, FolderLine, Progress, Remark, Report};
 
 const MAX_REMARKS: usize = 5000;
-/// Most letters of a name or a reason.
+/// Maximum length of a name or reason, in characters.
 const MAX_TEXT: usize = 500;
 
 #[derive(Default)]
 pub(crate) struct Tally {
     pub progress: Mutex<Progress>,
     pub report: Mutex<Report>,
-    /// That fetching all would take, by the samples of a rehearsal.
+    /// The time needed to fetch all new items, extrapolated from the samples of a dry run.
     pub seconds: Mutex<f64>,
 }
 
@@ -21,12 +21,12 @@ fn shown(text: &str) -> String {
     text.chars().take(MAX_TEXT).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
-/// A folder as people there know it.
+/// Returns the name of a folder as users see it in the source.
 pub(crate) fn called(folder: &Folder) -> String {
     shown(&folder.path.join("/"))
 }
 
-/// What people can find an entry by, of which nothing was read.
+/// Describes an item whose content has not been read, so that an administrator can find it.
 pub(crate) fn described(folder: &Folder, entry: &Entry) -> String {
     let at = entry.received.and_then(|at| u64::try_from(at).ok());
     let at = at.map(|at| format!(", of {}", posthouse_mime::date_time(at))).unwrap_or_default();
@@ -45,7 +45,6 @@ impl Amount {
         }
     }
 
-    /// Adds to it.
     pub fn add(&mut self, more: Self) {
         self.messages += more.messages;
         self.bytes = self.bytes.saturating_add(more.bytes);
@@ -71,7 +70,7 @@ impl Tally {
         self.progress.lock().followed += count as u64;
     }
 
-    /// Something did not come.
+    /// Reports an item that was not imported.
     pub(crate) fn missing(&self, folder: &str, what: &str, why: &str) {
         self.progress.lock().problems += 1;
         self.add(folder, what, why, true);
@@ -81,7 +80,7 @@ impl Tally {
         problems.iter().for_each(|problem| self.missing(folder, &problem.what, &problem.why));
     }
 
-    /// Something is not as it was there.
+    /// Reports an item that differs from its original in the source.
     pub(crate) fn remark(&self, folder: &str, what: &str, why: &str) {
         self.add(folder, what, why, false);
     }

@@ -1,4 +1,4 @@
-//! Runs against a source in memory, over a real store and directory.
+//! Tests that run migrations from an in-memory source into a real store and directory.
 
 mod mail;
 mod objects;
@@ -32,7 +32,7 @@ use crate::{
     tally::Tally,
 };
 
-/// A node, and one mailbox on it.
+/// A node with one mailbox.
 struct Site {
     node: Node,
     all: Migrations,
@@ -98,7 +98,7 @@ impl Site {
         self.does(self.run(Job::Copy, true), old).await
     }
 
-    /// Folder, subject and flags of each message, with its place.
+    /// Returns the folder, subject and flags of each message, with its folder id and UID.
     async fn found(&self) -> Vec<(String, FolderId, u32)> {
         let mut all = Vec::new();
         for folder in self.here.folders().await.unwrap() {
@@ -133,15 +133,16 @@ struct Has {
     folders: BTreeMap<String, (Role, Vec<(Entry, Bytes)>)>,
     keys: u32,
     fetched: usize,
-    /// Folders that cannot be opened, and messages that end the line.
+    /// Folders that cannot be opened, and messages whose fetch drops the connection.
     bad: HashSet<String>,
-    /// For folders, what their next listings are instead; `None`: as it is.
+    /// For each folder, the listings to return next instead of the real one. `None` stands for the
+    /// real listing.
     odd: BTreeMap<String, VecDeque<Option<Listing<Entry>>>>,
-    /// Larger portions end the line.
+    /// Fetching a larger batch drops the connection.
     at_once: Option<usize>,
 }
 
-/// The old server.
+/// An in-memory source server.
 #[derive(Clone, Default)]
 struct Old(Arc<Mutex<Has>>);
 
@@ -155,7 +156,7 @@ impl Old {
         vec![Opened { id, address, is_server: true, source: Ok(Box::new(self.clone())) }]
     }
 
-    /// `|` stands between levels.
+    /// Creates a folder. `|` separates the levels of `name`.
     fn folder(&self, name: &str, role: Role) {
         self.0.lock().folders.entry(name.into()).or_default().0 = role;
     }
@@ -197,7 +198,7 @@ impl Old {
         self.put(to, &self.remove(key))
     }
 
-    /// Since the last time that it was asked.
+    /// Returns the number of items fetched since the last call.
     fn fetched(&self) -> usize {
         std::mem::take(&mut self.0.lock().fetched)
     }

@@ -1,6 +1,8 @@
-//! Clean-out by age: messages that have been in a folder for longer than its rule says are deleted, as if their owner had done it.
+//! Applies retention policies. Messages that have been in a folder for longer than its rule allows
+//! are deleted, as if their owner had deleted them.
 //!
-//! So they go to the bin and stand in the trail. Nothing is remembered between runs: one that stops anywhere is made again.
+//! They therefore move to recoverable items and appear in the mailbox audit log. No progress is
+//! kept between runs, and an interrupted run is simply repeated.
 
 mod preview;
 mod rules;
@@ -22,57 +24,56 @@ pub use rules::KeepingRules;
 use rules::{Ruled, cleans};
 
 const DAY: u64 = 86_400_000;
-/// Milliseconds from one run to the next.
 const EVERY: u64 = DAY / 4;
-/// Messages that one run takes from one folder.
+/// The maximum number of messages that one run deletes from one folder.
 pub(crate) const MAX_OF_FOLDER: usize = if cfg!(test) { 600 } else { 10_000 };
-/// Messages that one command takes: people at work wait for no more than that.
+/// The maximum number of messages that one command deletes, which limits how long interactive users
+/// wait.
 const PORTION: usize = 250;
-/// Pause after each.
+/// The delay after each batch.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Space of the ephemeral that has the last run.
+/// The ephemeral space that stores the last run.
 const LAST: &str = "clean-out";
 
-/// What a run has done.
+/// The result of a retention policy run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CleanOutRun {
-    /// When it began, in milliseconds since the Unix epoch; 0 if there was none.
+    /// When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
     pub at: u64,
-    /// Messages that it deleted.
+    /// The number of messages deleted.
     pub messages: u64,
-    /// Empty folders that it removed.
+    /// The number of empty folders removed.
     pub folders: u64,
-    /// Mailboxes that it did not get through. The next run takes them again.
+    /// The number of mailboxes that could not be processed. The next run retries them.
     pub failed: u64,
-    /// Whether somebody has asked for the next one, and it has not ended yet.
+    /// Whether a run has been requested and has not finished yet.
     pub asked: bool,
 }
 
-/// Cleans out, and says what that would do.
+/// Applies retention policies and previews their effect.
 #[derive(Clone, Copy)]
 pub struct Cleaner<'a> {
-    /// Has the rules and the holds.
+    /// The source of the policies and holds.
     pub directory: &'a Directory,
-    /// Have the mail.
     pub stores: &'a Stores,
-    /// The time that ages are counted to.
+    /// The reference time for message ages.
     pub now: Timestamp,
 }
 
-/// What holds for a user, where `general` holds in the domain. Public folders are nobody's own, and follow only what is set for them.
+/// Returns a user's effective policy, given the domain's `general` policy. Public folders have no
+/// owner and follow only their own policy.
 fn rules_of(account: &Account, own: Keeping, general: Keeping) -> Keeping {
     if account.is_public() { own } else { own.or(general) }
 }
 
 impl Cleaner<'_> {
-    /// The last run.
     pub fn last(&self) -> CleanOutRun {
         let noted = self.directory.ephemeral(LAST, &[]);
         noted.and_then(|noted| serde_json::from_slice(&noted).ok()).unwrap_or_default()
     }
 
-    /// Whether it is time for a run, and there is any rule.
+    /// Returns whether a run is due and at least one rule expires mail.
     pub fn is_due(&self) -> bool {
         let has_rule = |(_, text): (Vec<u8>, std::sync::Arc<str>)| {
             serde_json::from_str(&text).is_ok_and(|rules: Keeping| cleans(&rules))
@@ -91,7 +92,7 @@ impl Cleaner<'_> {
         }
     }
 
-    /// Lets the node that cleans out do so now.
+    /// Requests an immediate run from the node that applies the policies.
     pub async fn ask(&self, actor: Actor) -> Result<CleanOutRun, Error> {
         let asked = CleanOutRun { asked: true, ..self.last() };
         let text = "asked for a clean-out by age".to_owned();
@@ -101,7 +102,7 @@ impl Cleaner<'_> {
         Ok(asked)
     }
 
-    /// Goes through all mailboxes, as long as `goes_on` says so.
+    /// Processes all mailboxes for as long as `should_continue` returns true.
     pub async fn run(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<CleanOutRun, Error> {
         let mut run = CleanOutRun { at: self.now.0, ..CleanOutRun::default() };
         for account in self.directory.users() {
@@ -134,7 +135,7 @@ impl Cleaner<'_> {
 
     async fn clean(&self, account: &Account, run: &mut CleanOutRun) -> Result<(), Error> {
         let (mailbox, rules) = (MailboxId(account.id.0), self.rules(account));
-        // one that is handed over arrives whole
+        // A mailbox that is being transferred is skipped, so that it arrives complete.
         if !cleans(&rules) || self.directory.succession(account.id).is_some() {
             return Ok(());
         }
@@ -146,7 +147,7 @@ impl Cleaner<'_> {
             let old = self.old(mailbox, folder, days).await?;
             let due = self.not_held(mailbox, folder, old, &held, MAX_OF_FOLDER).await?;
             for portion in due.iter().collect::<Vec<Uid>>().chunks(PORTION) {
-                // a rule that is taken back, or a hold that is placed, counts at once
+                // A changed rule or a new hold takes effect immediately.
                 if self.rules(account) != rules || Held::of(self.directory, account.id).0 != held.0
                 {
                     return Ok(());
@@ -169,7 +170,7 @@ impl Cleaner<'_> {
         }
         let folders = self.folders(mailbox).await?;
         let ruled = Ruled::new(&rules, &folders);
-        // those below first
+        // Subfolders are removed before their parents.
         for folder in folders.iter().rev().filter(|one| one.exists == 0 && ruled.goes_empty(one)) {
             run.folders += u64::from(self.remove_if_empty(account, folder).await?);
         }
@@ -185,7 +186,7 @@ impl Cleaner<'_> {
         }
     }
 
-    /// The folders of mail, by name. Calendars, contacts and notes are never cleaned out.
+    /// Returns the mail folders, sorted by name. Calendars, contacts and notes never expire.
     async fn folders(&self, mailbox: MailboxId) -> Result<Vec<Folder>, Error> {
         match self.stores.request(Request::Folders { mailbox }).await? {
             Response::Folders(all) => {
@@ -196,7 +197,7 @@ impl Cleaner<'_> {
         }
     }
 
-    /// What has been in a folder for more than so many days.
+    /// Returns the messages that have been in a folder for more than `days` days.
     async fn old(&self, mailbox: MailboxId, folder: &Folder, days: u32) -> Result<UidSet, Error> {
         if folder.exists == 0 {
             return Ok(UidSet::default());
@@ -205,7 +206,7 @@ impl Cleaner<'_> {
         Ok(self.stores.entered_before(mailbox, folder.id, before).await?.uids)
     }
 
-    /// The first `most` of these that no hold covers.
+    /// Returns the first `limit` of these messages that are not on hold.
     async fn not_held(
         &self,
         mailbox: MailboxId,

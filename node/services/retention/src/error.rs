@@ -1,27 +1,27 @@
-//! Why something was not done.
+//! Errors of retention operations.
 
 use posthouse_directory::ChangeError;
 use posthouse_store::{BinError, Refusal, Response, StoreError};
 
-/// Why something was not done.
+/// The reason why a retention operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A store does not answer.
+    /// A store is unavailable.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// It has refused.
+    /// A store rejected the request.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The directory has refused.
+    /// The directory rejected the change.
     #[error(transparent)]
     Directory(#[from] ChangeError),
-    /// A hold lies on the mailbox of this name.
+    /// The named mailbox is on hold.
     #[error("a hold lies on the mail of {0}")]
     Held(String),
-    /// The mailbox of this name is on its way to somebody.
+    /// The named mailbox is being transferred to another user.
     #[error("the mailbox of {0} is being given to another user")]
     BeingGiven(String),
-    /// A field, and what is wrong with it.
+    /// The name of an invalid field, and the reason.
     #[error("{1}")]
     Invalid(&'static str, String),
 }
@@ -37,7 +37,7 @@ impl From<BinError> for Error {
 }
 
 impl Error {
-    /// Of an answer that is not the one that was hoped for.
+    /// Converts an unexpected store response into an error.
     pub(crate) fn of(answer: Response) -> Self {
         match answer {
             Response::Refused(refusal) => refusal.into(),

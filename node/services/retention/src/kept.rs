@@ -1,4 +1,4 @@
-//! Mailboxes of users who were removed: keeping them, finding those that nobody has noted, erasing them.
+//! Retained mailboxes of removed users: retaining them, finding orphaned ones and erasing them.
 
 mod names;
 mod reading;
@@ -14,7 +14,8 @@ use crate::Error;
 pub use names::{DeadEnd, Former};
 pub use reading::{KeptFolder, KeptLetter, KeptLine, KeptLines, Opened};
 
-/// The change that removes an account and keeps its mailbox. Below the level for that, [`find`] comes upon the mailbox later.
+/// Returns the change that removes an account and retains its mailbox. Below the required cluster
+/// level, [`find_orphans`] discovers the mailbox later.
 pub fn removal(directory: &Directory, account: &Account, rights: Rights) -> Change {
     if !directory.reaches(KeptMailbox::LEVEL) {
         return Change::RemoveAccount(account.id);
@@ -37,7 +38,8 @@ pub fn removal(directory: &Directory, account: &Account, rights: Rights) -> Chan
     kept.remove_user(account.id)
 }
 
-/// Refuses while a hold lies on a mailbox. Whoever is given it could delete what is in it, so that waits like erasing.
+/// Fails if a mailbox is on hold. A hold blocks a transfer as well as erasure, because the transfer
+/// target could delete the mail.
 pub fn check_not_held(directory: &Directory, id: AccountId, name: &str) -> Result<(), Error> {
     match Held::of(directory, id).any() {
         true => Err(Error::Held(name.to_owned())),
@@ -45,12 +47,12 @@ pub fn check_not_held(directory: &Directory, id: AccountId, name: &str) -> Resul
     }
 }
 
-/// Refuses while a mailbox is on its way to somebody.
+/// Fails if a mailbox is being transferred.
 pub fn check_not_given(directory: &Directory, id: AccountId, name: &str) -> Result<(), Error> {
     directory.succession(id).map_or(Ok(()), |_| Err(Error::BeingGiven(name.to_owned())))
 }
 
-/// What a mailbox uses; nothing if there is none.
+/// Returns the usage of a mailbox, or zero if it does not exist.
 pub async fn usage(stores: &Stores, id: AccountId) -> Result<Usage, Error> {
     match stores.request(Request::Quota { mailbox: MailboxId(id.0) }).await? {
         Response::Quota { usage, .. } => Ok(usage),
@@ -59,7 +61,8 @@ pub async fn usage(stores: &Stores, id: AccountId) -> Result<Usage, Error> {
     }
 }
 
-/// Erases a kept mailbox for good. It is forgotten last: what stops half-way is still listed, and can be erased again.
+/// Permanently erases a retained mailbox. The directory entry is removed last, so after an
+/// interruption the mailbox is still listed and can be erased again.
 pub async fn erase(
     directory: &Directory,
     stores: &Stores,
@@ -69,7 +72,7 @@ pub async fn erase(
     let mailbox = MailboxId(id.0);
     let name = directory.kept_mailbox(id).ok_or(Refusal::NoSuchMailbox(mailbox))?.shown(id);
     check_not_held(directory, id, &name)?;
-    // a node that is behind cannot write this, so it does not go by holds that are out of date
+    // A lagging node cannot complete this write, so the following check does not use stale holds.
     directory
         .change(actor.clone(), Change::Audit(format!("erases the kept mailbox of {name}")))
         .await?;
@@ -82,8 +85,9 @@ pub async fn erase(
     Ok(directory.change(actor, KeptMailbox::forget(id)).await?)
 }
 
-/// What goes with a new account that has the id, and so the mailbox, of a removed one. What others had shared with that one stays
-/// closed: it may be somebody else who gets the account.
+/// Returns the changes that accompany a new account with the id, and thus the mailbox, of a removed
+/// one. Shares and delegations granted to the old account are revoked, because the new account may
+/// belong to a different person.
 pub fn revival(directory: &Directory, id: AccountId, name: &str) -> Vec<Change> {
     let mut changes = vec![KeptMailbox::forget(id)];
     for space in [Space::Share, Space::Deputy] {
@@ -95,8 +99,9 @@ pub fn revival(directory: &Directory, id: AccountId, name: &str) -> Vec<Change> 
     changes
 }
 
-/// Notes the mailboxes that the stores have and the directory does not know: older programs left them so. Says how many there were.
-/// A store that does not answer keeps no other from being asked.
+/// Registers the mailboxes that exist in the stores but not in the directory, as older releases
+/// left them, and returns their number. An unavailable store does not prevent the others from being
+/// scanned.
 pub async fn find(directory: &Directory, stores: &Stores) -> Result<usize, Error> {
     if stores.level() < KeptMailbox::LEVEL {
         return Ok(0);
@@ -129,7 +134,8 @@ async fn find_in(directory: &Directory, stores: &Stores, store: StoreId) -> Resu
         for mailbox in
             ids.into_iter().filter(|id| !id.is_archive() && !id.is_ledger()).filter(is_unknown)
         {
-            // the mailbox of a new user is made before the account, and is empty until then
+            // A new user's mailbox is created before the account, and is empty until the account
+            // exists.
             match stores.request_in(group, Request::Quota { mailbox }).await? {
                 Response::Quota { usage, .. } if usage.items > 0 => {}
                 _ => continue,
@@ -137,7 +143,7 @@ async fn find_in(directory: &Directory, stores: &Stores, store: StoreId) -> Resu
             let guess = Opened::in_store(stores, mailbox, group).guess().await.unwrap_or_default();
             let kept = KeptMailbox { guess, ..KeptMailbox::default() };
             let id = AccountId(mailbox.0);
-            // after a change this node knows all accounts that there are
+            // After a write, this node is up to date with all accounts.
             let actor = || Actor::System("mailboxes without a user".into());
             let text =
                 format!("store {} has a mailbox without a user: {}", store.0, kept.shown(id));

@@ -1,6 +1,7 @@
-//! How long mail stays: clean-out by age, and the mailboxes of those who were removed.
+//! Mail retention: age-based retention policies, and the retained mailboxes of removed users.
 //!
-//! What is set stands in the directory ([`posthouse_directory::Keeping`], [`posthouse_directory::KeptMailbox`]); the bin is the store's.
+//! The settings are stored in the directory ([`posthouse_directory::RetentionPolicy`],
+//! [`posthouse_directory::RetainedMailbox`]). Recoverable items are managed by the store.
 #![forbid(unsafe_code)]
 
 pub mod clean;
@@ -12,7 +13,8 @@ mod tests;
 pub use error::Error;
 use posthouse_directory::{ChangeError, Directory};
 
-/// Returns when this node knows all that was decided before, holds above all. Whoever is about to erase for good waits for that.
+/// Waits until this node has applied all committed directory changes, in particular holds. Call
+/// this before erasing anything permanently.
 pub async fn catch_up(directory: &Directory) -> Result<(), Error> {
     let barrier = directory.group().read_barrier().await;
     Ok(barrier.map_err(|error| ChangeError::Unavailable(error.to_string()))?)

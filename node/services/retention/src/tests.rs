@@ -1,4 +1,4 @@
-//! A real directory and a real store, with a domain in it.
+//! A test fixture with a real directory, a real store and one domain.
 
 mod cleaning;
 mod kept;
@@ -94,7 +94,7 @@ impl World {
         Timestamp(self.now.0 - days * DAY)
     }
 
-    /// Adds messages that were received so many days ago, and their folder if need be.
+    /// Appends messages that were received `days` days ago, creating their folder if necessary.
     async fn append(&self, user: &Account, folder: &str, days: u64, texts: &[&str]) {
         let (mailbox, folder) = (MailboxId(user.id.0), folder.to_owned());
         let make =
@@ -115,7 +115,7 @@ impl World {
         }
     }
 
-    /// Places a hold on the mail of a user since some time; the change that lifts it.
+    /// Places a hold on a user's mail from the given time, and returns the change that releases it.
     async fn hold(&self, user: &Account, since: Option<Timestamp>) -> Change {
         let hold =
             Hold { account: Some(user.id.0), since: since.map(|at| at.0), ..Hold::default() };

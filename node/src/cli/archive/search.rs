@@ -1,4 +1,4 @@
-//! Searching, reading and exporting, with the right of a user.
+//! Searches, reads and exports the archive with the permissions of a given user.
 
 use std::{
     fs,
@@ -25,58 +25,59 @@ const FOUND: &[Column] = &[
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum SearchCommand {
-    /// Search, the newest mail first. It is in the audit log.
+    /// Search the archive, newest mail first. The search is recorded in the audit log.
     Search {
         #[command(flatten)]
         question: Box<Question>,
-        /// At most so many, up to 200.
+        /// Maximum number of results, up to 200.
         #[arg(long, default_value_t = 50)]
         limit: u32,
-        /// Go on where a search before has said.
+        /// Continue from the position that a previous search printed.
         #[arg(long)]
         from: Option<String>,
     },
-    /// Write one message into a file. It is in the audit log.
+    /// Save one message to a file. The access is recorded in the audit log.
     Get {
-        /// As a search shows it.
+        /// The message id shown by a search.
         id: String,
-        /// The file.
+        /// The output file.
         file: PathBuf,
-        /// A user who has the right to search.
+        /// A user who has permission to search the archive.
         #[arg(long)]
         by: String,
     },
-    /// Write all that a search finds into a zip file, with envelopes and hashes. It is in the audit log.
+    /// Export all search results to a zip file, with envelopes and hashes. The export is recorded
+    /// in the audit log.
     Export {
-        /// The file.
+        /// The output file.
         file: PathBuf,
         #[command(flatten)]
         question: Box<Question>,
     },
 }
 
-/// Parts of addresses and words are enough, in any case.
+/// Addresses and words match as case-insensitive substrings.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Question {
-    /// A user who has the right to search.
+    /// A user who has permission to search the archive.
     #[arg(long)]
     by: String,
-    /// In the envelope, in From, or signed on.
+    /// Match the envelope sender, the From header or the authenticated user.
     #[arg(long)]
     sender: Option<String>,
-    /// As given or as reached, hidden ones too.
+    /// Match an original or final recipient, including Bcc recipients.
     #[arg(long)]
     recipient: Option<String>,
-    /// Sender or recipient.
+    /// Match the sender or a recipient.
     #[arg(long)]
     person: Option<String>,
-    /// In the subject.
+    /// Match the subject.
     #[arg(long)]
     subject: Option<String>,
-    /// Each of them in the text or the subject.
+    /// Words that must all occur in the body or the subject.
     #[arg(long)]
     words: Option<String>,
-    /// Only of this direction.
+    /// Match only mail in this direction.
     #[arg(long, value_parser = DIRECTIONS)]
     direction: Option<String>,
     #[command(flatten)]
@@ -142,7 +143,7 @@ pub(super) async fn run(session: &Session, command: SearchCommand) -> Result<()>
     }
 }
 
-/// The name is there only when all of it is.
+/// Downloads to a temporary file and renames it, so that `file` exists only when it is complete.
 async fn save(session: &Session, path: &str, file: &Path) -> Result<()> {
     let mut part = file.as_os_str().to_owned();
     part.push(".part");

@@ -17,7 +17,8 @@ pub(super) async fn read(file: &Path) -> Result<CheckedExport> {
     checked.with_context(|| format!("{} is no whole export of the archive", file.display()))
 }
 
-/// `logged`: whether the audit log has its fingerprint, if that was looked at.
+/// Prints the result of checking an export, and fails if the export is invalid. `logged` is whether
+/// the audit log contains its fingerprint, or `None` if the log was not consulted.
 pub(super) fn tell(checked: &CheckedExport, logged: Option<bool>, json: bool) -> Result<()> {
     if json {
         let mut all = json!(checked);
@@ -48,7 +49,7 @@ pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
     let Ok(client) = Client::of(data) else { return tell(&checked, None, json) };
     let line = format!("{EXPORT_DONE}{}", checked.fingerprint);
     let lines = Session { client, json }.get(&format!("audit?search={}", encode(&line))).await;
-    // anybody can search for such a text, and that is a line too
+    // A search for this text is itself logged, so only an entry that starts with the text counts.
     let is_it = |one: &Value| one["text"].as_str().is_some_and(|text| text.starts_with(&line));
     tell(&checked, lines.ok().map(|all| all.as_array().into_iter().flatten().any(is_it)), json)
 }

@@ -1,4 +1,5 @@
-//! `posthouse backup browse` and `bring`: parts of a restore point into the running cluster.
+//! `posthouse backup browse` and `posthouse backup bring`: restores parts of a restore point into
+//! the running cluster.
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
@@ -23,47 +24,48 @@ const ITEMS: &[Column] = &[
     ("FROM", "item.from"),
     ("SUBJECT", "item.subject"),
 ];
-/// What can be done with parts of a restore point.
+/// Commands for parts of a restore point.
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum BringCommand {
-    /// List the mailboxes of a restore point, the folders of one, or its messages.
+    /// List the mailboxes in a restore point, the folders of a mailbox, or its messages.
     Browse {
         /// Address of a mailbox.
         mailbox: Option<String>,
-        /// List what is in this folder, calendar or address book.
+        /// List the items in this folder, calendar or address book.
         #[arg(long, requires = "mailbox")]
         folder: Option<String>,
-        /// Words in the sender or the subject; without a mailbox, in its address or name.
+        /// Search the sender and the subject or, if no mailbox is given, the address and name of
+        /// each mailbox.
         #[arg(long)]
         search: Option<String>,
-        /// At most so many, up to 1000.
+        /// Maximum number of results, up to 1000.
         #[arg(long, default_value_t = 100)]
         limit: usize,
-        /// Leave out so many.
+        /// Number of results to skip.
         #[arg(long, default_value_t = 0)]
         offset: usize,
         #[command(flatten)]
         from: Source,
     },
-    /// Bring a message, a folder, a mailbox or a domain back into the running cluster, after a preview.
+    /// Preview and restore a message, folder, mailbox or domain into the running cluster.
     Bring(Bring),
-    /// Restores that were asked for: list, look at, start or cancel them.
+    /// List, inspect, start or cancel restore jobs.
     #[command(subcommand)]
     Restores(RestoresCommand),
 }
 
-/// Which restore point.
+/// Selects a restore point.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Source {
     /// Name of the plan, if there are several.
     #[arg(long)]
     plan: Option<String>,
-    /// Number of the restore point, as `posthouse backup points` lists it. Left out: the newest.
+    /// Number of the restore point, as listed by `posthouse backup points`. Defaults to the newest.
     #[arg(long)]
     point: Option<u64>,
 }
 
-/// What is to come back.
+/// Selects what to restore.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -76,36 +78,37 @@ pub(in crate::cli) struct Bring {
     /// Address of the mailbox.
     #[arg(required_unless_present = "domain")]
     mailbox: Option<String>,
-    /// All mailboxes of this domain.
+    /// Restore all mailboxes of this domain.
     #[arg(long, conflicts_with_all = ["mailbox", "folder", "to"])]
     domain: Option<String>,
-    /// Only this folder with those below it, or this calendar or address book.
+    /// Restore only this folder and its subfolders, or this calendar or address book.
     #[arg(long)]
     folder: Option<String>,
-    /// Only this item of the folder, by the number that `browse` shows; may be repeated.
+    /// Restore only this item of the folder, by the number that `browse` shows. Can be repeated.
     #[arg(long, requires = "folder")]
     item: Vec<u32>,
-    /// beside: into new folders. missing: each folder gets what it lacks. replace: each folder becomes as it was, and what it did not
-    /// have then goes to the bin.
+    /// beside: restore into new folders. missing: add the missing items to each folder. replace:
+    /// revert each folder to the restore point, and move all other items to the recoverable items.
     #[arg(long, default_value = "beside", value_parser = ["beside", "missing", "replace"])]
     way: String,
-    /// Into the mailbox of this user.
+    /// Restore into this user's mailbox.
     #[arg(long)]
     to: Option<String>,
     /// Name of the new folder, instead of "Restored <date>".
     #[arg(long)]
     under: Option<String>,
-    /// Only show what would happen.
+    /// Show the preview without restoring anything.
     #[arg(long, conflicts_with = "yes")]
     preview: bool,
-    /// Do it without being asked.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
     from: Source,
 }
 
-/// The one of a list that fits, else what to say.
+/// Returns the only item that matches. Fails with the message `none` if no item matches, or with
+/// `many` if several do.
 fn only(all: &Value, fits: impl Fn(&Value) -> bool, none: String, many: String) -> Result<Value> {
     match list(&all["items"]).iter().filter(|one| fits(one)).collect::<Vec<_>>().as_slice() {
         [] => bail!(none),
@@ -118,7 +121,7 @@ fn only(all: &Value, fits: impl Fn(&Value) -> bool, none: String, many: String) 
     }
 }
 
-/// A restore point.
+/// A restore point, accessed through the admin API.
 struct Point<'a> {
     session: &'a Session,
     plan: String,
@@ -145,7 +148,8 @@ impl<'a> Point<'a> {
             .await
     }
 
-    /// The id of a mailbox by its address then, or by what stands before the @.
+    /// Looks up the id of a mailbox by the address that it had at the restore point, or by the
+    /// local part of that address.
     async fn mailbox(&self, name: &str) -> Result<String> {
         if uuid::Uuid::parse_str(name).is_ok() {
             return Ok(name.to_owned());
@@ -164,11 +168,11 @@ impl<'a> Point<'a> {
         Ok(text(&only(&found, fits, none, many)?["id"]))
     }
 
-    /// The path of a folder by its name.
+    /// Looks up the path of a folder by its name.
     async fn folder(&self, mailbox: &str, name: &str) -> Result<String> {
         let all = self.get(&format!("/{mailbox}/folders")).await?;
         let name = if name.eq_ignore_ascii_case("INBOX") { "INBOX" } else { name };
-        // "./Tasks" is the folder of mail where a list of tasks has the same name
+        // "./Tasks" selects the mail folder if a task list has the same name.
         let fits = |one: &Value| match name.strip_prefix("./") {
             Some(path) => one["path"] == path,
             None => one["path"] == name || one["name"] == name,

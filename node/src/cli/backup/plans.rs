@@ -1,4 +1,4 @@
-//! `posthouse backup plan`, and what plans do on request.
+//! `posthouse backup plan`, and the jobs that a plan runs on demand.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -18,82 +18,83 @@ use crate::cli::{
 };
 
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
-/// Pause between looks at a job.
+/// The interval at which the status of a job is polled.
 const LOOK: Duration = Duration::from_millis(300);
-/// So many looks in a row may fail: a node may be starting again.
+/// The number of consecutive failed polls that are tolerated, because the node may be restarting.
 const PATIENCE: u32 = 100;
 
-/// Plans: where backups go, when, and how long they stay.
+/// Backup plans: target, schedule and retention.
 #[derive(Debug, Subcommand)]
 #[command(after_help = place::HELP)]
 pub(in crate::cli) enum PlanCommand {
-    /// All plans, and how they have fared.
+    /// List all plans and their status.
     List,
-    /// Make a plan. Where backups lie already, their passphrase opens them.
+    /// Create a plan. If the target already contains backups, give their passphrase.
     #[command(after_help = place::HELP)]
     Add {
-        /// What it is called.
+        /// A name for the plan.
         name: String,
         #[command(flatten)]
         settings: Settings,
     },
-    /// Change a plan; what is not named stays.
+    /// Change a plan. Settings that are not given remain unchanged.
     #[command(after_help = place::HELP)]
     Set {
-        /// Which.
+        /// Name of the plan.
         name: String,
         #[command(flatten)]
         settings: Settings,
-        /// Ask for another passphrase; --passphrase-file gives one too.
+        /// Prompt for a new passphrase. Alternatively, use --passphrase-file.
         #[arg(long)]
         new_passphrase: bool,
     },
-    /// Remove a plan. Its backups stay where they are.
+    /// Remove a plan. Its backups remain at the target.
     Remove {
-        /// Which.
+        /// Name of the plan.
         name: String,
     },
-    /// Write to the place of a plan instead of the cluster that did: after the domain was restored.
+    /// Take over a plan's backup target from the cluster that wrote to it before. Use this after
+    /// restoring the cluster.
     TakeOver(Which),
 }
 
-/// A plan.
+/// Selects a backup plan.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Which {
-    /// Its name; may be left out if there is only one.
+    /// Name of the plan. Can be omitted if there is only one.
     plan: Option<String>,
 }
 
-/// What can be said of a plan.
+/// The settings of a backup plan.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Settings {
-    /// Where its backups go.
+    /// The backup target.
     #[arg(long, value_name = "PLACE")]
     to: Option<String>,
     #[command(flatten)]
     secret: PlaceSecret,
-    /// The passphrase is the first line of this file.
+    /// Read the passphrase from the first line of this file.
     #[arg(long)]
     passphrase_file: Option<PathBuf>,
-    /// At which time, by the zone of the node [default: 01:00].
+    /// Start time, in the node's time zone [default: 01:00].
     #[arg(long)]
     at: Option<String>,
-    /// On which days [default: all].
+    /// Days of the week on which to run [default: all].
     #[arg(long, value_delimiter = ',', value_parser = DAYS)]
     on: Vec<String>,
-    /// All restore points of so many days stay [default: 14].
+    /// Keep all restore points for this many days [default: 14].
     #[arg(long)]
     keep_days: Option<u32>,
-    /// The last one of each of so many weeks stays [default: 8].
+    /// Keep the last restore point of each week for this many weeks [default: 8].
     #[arg(long)]
     keep_weeks: Option<u32>,
-    /// The last one of each of so many months stays [default: 12].
+    /// Keep the last restore point of each month for this many months [default: 12].
     #[arg(long)]
     keep_months: Option<u32>,
-    /// Days between rehearsals; 0: none by themselves [default: 30].
+    /// Days between automatic restore tests; 0 disables them [default: 30].
     #[arg(long)]
     rehearsal_days: Option<u32>,
-    /// Whether it runs only when somebody asks.
+    /// Whether the schedule is paused, so that the plan runs only on demand.
     #[arg(long, value_name = "true|false")]
     paused: Option<bool>,
 }
@@ -142,7 +143,7 @@ async fn all(session: &Session) -> Result<Vec<PlanView>> {
     Ok(serde_json::from_value(session.get("backup-plans").await?["items"].take())?)
 }
 
-/// The plan of that name, or the only one.
+/// Returns the plan with this name or, if no name is given, the only plan.
 pub(in crate::cli) async fn find(session: &Session, name: Option<&str>) -> Result<PlanView> {
     let mut all = all(session).await?;
     ensure!(!all.is_empty(), "there is no plan: make one with `posthouse backup plan add`");
@@ -237,7 +238,8 @@ pub(super) fn print_points(points: &[PointInfo], json: bool) -> Result<()> {
     Ok(())
 }
 
-/// Asks for a job and waits for its end. The node goes on if nobody waits any more.
+/// Starts a job and waits for it to finish. The job continues on the node if the command is
+/// interrupted.
 pub(super) async fn perform(session: &Session, which: &Which, job: Job) -> Result<()> {
     let before = find(session, which.plan.as_deref()).await?;
     let path = format!("backup-plans/{}", before.id);

@@ -1,4 +1,4 @@
-//! `posthouse backup restores`: following a restore, and saying what it would do or has done.
+//! `posthouse backup restores`: tracks restore jobs and prints their previews and reports.
 
 use std::time::Duration;
 
@@ -25,29 +25,29 @@ const CHANGES: &[Column] =
 const RESTORES: &[Column] =
     &[("ID", "id"), ("ASKED", "asked"), ("STATE", "state"), ("WHAT", "what")];
 
-/// What can be done with a restore.
+/// Commands for restore jobs.
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum RestoresCommand {
-    /// Those of the last 30 days.
+    /// List the restore jobs of the last 30 days.
     List,
-    /// The preview or the report of one.
+    /// Show the preview or the report of a restore job.
     Show {
-        /// Its id.
+        /// Id of the restore job.
         id: uuid::Uuid,
     },
-    /// What one would add, change and remove, item by item.
+    /// List each item that a restore job would add, change or remove.
     Changes {
-        /// Its id.
+        /// Id of the restore job.
         id: uuid::Uuid,
     },
-    /// Do what a preview has shown, or follow a restore that runs.
+    /// Start a previewed restore job, or follow one that is running.
     Start {
-        /// Its id.
+        /// Id of the restore job.
         id: uuid::Uuid,
     },
-    /// Stop one. What it has brought back stays.
+    /// Cancel a restore job. Items that were already restored remain.
     Cancel {
-        /// Its id.
+        /// Id of the restore job.
         id: uuid::Uuid,
     },
 }
@@ -76,7 +76,7 @@ pub(super) async fn command(session: &Session, command: RestoresCommand) -> Resu
     }
 }
 
-/// For a table: with a time in words.
+/// Formats the timestamp at the JSON pointer `time` in each item, unless JSON output is requested.
 pub(super) fn dated(session: &Session, mut found: Value, time: &str) -> Value {
     let items = found["items"].as_array_mut().filter(|_| !session.json);
     for at in items.into_iter().flatten().filter_map(|one| one.pointer_mut(time)) {
@@ -101,7 +101,7 @@ pub(super) fn end(session: &Session, restore: &Value) -> Result<()> {
     Ok(())
 }
 
-/// Until no node has work with it.
+/// Polls a restore job and prints its progress until it is neither previewing nor running.
 pub(super) async fn follow(session: &Session, id: &str) -> Result<Value> {
     let (mut pause, mut said) = (Duration::from_millis(20), String::new());
     loop {

@@ -1,4 +1,4 @@
-//! Where a move takes things from, as the command line says it.
+//! The command-line options that define the sources of a migration.
 
 use anyhow::{Context, Result, bail};
 use clap::{ArgGroup, Args};
@@ -12,42 +12,47 @@ use crate::cli::{
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("sign_on").requires("imap").args(["administrator", "master", "exchange", "kerio", "microsoft"])))]
 pub(in crate::cli) struct Origins {
-    /// The server that has the mail, as HOST or HOST:PORT. Without an administrator each person's own password is needed.
+    /// The IMAP server, as HOST or HOST:PORT. Without an administrator account, each user's own
+    /// password is required.
     #[arg(long, value_name = "HOST")]
     imap: Option<String>,
-    /// How the connection to it is protected.
+    /// TLS mode of the connection.
     #[arg(long, default_value = "tls", value_parser = ["tls", "starttls", "none"])]
     tls: String,
-    /// SHA-256 of the certificate to trust, if it comes from no known authority. A survey shows it.
+    /// SHA-256 fingerprint of the certificate to trust, if no known CA issued it. `survey` shows
+    /// the fingerprint.
     #[arg(long)]
     fingerprint: Option<String>,
-    /// An administrator who may act for each person: Dovecot, Zimbra, Cyrus.
+    /// An administrator who may act as any user (Dovecot, Zimbra, Cyrus).
     #[arg(long, value_name = "NAME")]
     administrator: Option<String>,
-    /// A master user of Dovecot, who signs on as person*NAME.
+    /// A Dovecot master user, who signs in as user*NAME.
     #[arg(long, value_name = "NAME")]
     master: Option<String>,
-    /// An account with full access to the mailboxes of Exchange.
+    /// An Exchange account with full access to the mailboxes.
     #[arg(long, value_name = "DOMAIN/NAME")]
     exchange: Option<String>,
-    /// Sign on with the master password of Kerio Connect.
+    /// Sign in with the master password of Kerio Connect.
     #[arg(long)]
     kerio: bool,
     /// An application that is registered with Microsoft 365.
     #[arg(long, value_name = "TENANT/APPLICATION")]
     microsoft: Option<String>,
-    /// Where calendars or contacts are (CalDAV, CardDAV); {name} stands for a person's name there. May be repeated.
+    /// The CalDAV or CardDAV URL of calendars or contacts. {name} stands for the user's name on the
+    /// source server. Can be repeated.
     #[arg(long, value_name = "URL")]
     dav: Vec<String>,
-    /// Who signs on there for all. Left out: each person's own password is needed.
+    /// An account that signs in to the DAV server for all users. Without it, each user's own
+    /// password is required.
     #[arg(long, value_name = "NAME", requires = "dav")]
     dav_administrator: Option<String>,
-    /// A place with mbox, Maildir, .eml, .pst, .ics and .vcf files or a store of Kerio Connect.
+    /// A storage location with mbox, Maildir, .eml, .pst, .ics and .vcf files, or a Kerio Connect
+    /// store.
     #[arg(long, value_name = "PLACE", long_help = place::HELP)]
     files: Option<String>,
     #[command(flatten)]
     secret: PlaceSecret,
-    /// Read the passwords from standard input, a line each: that for --imap, then that for --dav.
+    /// Read the passwords from standard input, one per line: first for --imap, then for --dav.
     #[arg(long)]
     password_stdin: bool,
 }
@@ -69,7 +74,7 @@ impl Origins {
         })
     }
 
-    /// Origins and their passwords, as the API takes them. Asks for the passwords.
+    /// Returns the sources and their passwords in the API's format. Prompts for the passwords.
     pub(super) fn read(&self) -> Result<(Vec<Value>, Vec<Option<String>>)> {
         if self.fingerprint.is_some() && self.imap.is_none() && self.dav.is_empty() {
             bail!("--fingerprint needs its server: give --imap or --dav and their options too");

@@ -1,4 +1,4 @@
-//! How far the people of a move are.
+//! Reports the progress of the users in a migration.
 
 use std::{
     io::IsTerminal,
@@ -33,11 +33,12 @@ const FOLDERS: &[Column] = &[
     ("NEW", "new.messages"),
     ("OBJECTS", "found.objects"),
 ];
-/// Between two looks, and between two lines where there is no terminal to write over.
+/// The interval between status polls. If the output is not a terminal, progress is printed only
+/// every `PROGRESS_LINE_INTERVAL`.
 const LOOK: Duration = Duration::from_millis(300);
 const LINE: Duration = Duration::from_secs(30);
 
-/// A text that another server wrote.
+/// Replaces control characters in text that came from another server.
 pub(super) fn harmless(value: &Value) -> String {
     text(value).chars().map(visible).collect()
 }
@@ -68,7 +69,7 @@ pub(super) fn print(session: &Session, all: &Value) -> Result<()> {
     Ok(())
 }
 
-/// What is to be said when a move ends before the last run of some people.
+/// Returns a warning if some users have not had their final run, or an empty string otherwise.
 pub(super) async fn left_behind(session: &Session, path: &str) -> Result<String> {
     let all = session.get(&format!("{path}/people")).await?;
     Ok(match items(&all).iter().filter(|one| one["stage"] != "switched").count() {
@@ -96,8 +97,8 @@ pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the runs of these people are over, or with `last` until they are switched. The node does the work: ending this
-/// ends only the waiting.
+/// Waits until the runs of the selected users have finished or, with `until_switched`, until the
+/// users are switched. The runs continue on the node if the command is interrupted.
 pub(super) async fn follow(
     session: &Session,
     path: &str,
@@ -111,7 +112,7 @@ pub(super) async fn follow(
         let all = session.get(&format!("{path}/people")).await?;
         let people: Vec<Value> = items(&all).iter().filter(|one| is_meant(one)).cloned().collect();
         let first = first.get_or_insert_with(|| people.clone());
-        // a failure from before is not that of the last run
+        // A failure that was recorded before the wait began does not belong to the final run.
         let is_old = |one: &Value| began.elapsed() < LINE && first.contains(one);
         let is_busy = |one: &&Value| match text(&one["progress"]["activity"]) {
             "waiting" | "working" => true,

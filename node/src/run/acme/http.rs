@@ -1,4 +1,4 @@
-//! The way to an authority.
+//! The HTTP client for ACME.
 
 use std::{
     pin::Pin,
@@ -22,21 +22,20 @@ use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use tokio::time::timeout;
 
-/// How long one answer may take.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Largest answer in bytes.
 const MAX_ANSWER: usize = 1 << 20;
 
-/// Asks an authority, by HTTPS only.
+/// Sends requests to an ACME server, over HTTPS only.
 #[derive(Clone)]
 pub(super) struct Https {
     tls: Arc<ClientConfig>,
-    /// Seconds that the authority wants to be left alone; 0 if it did not say.
+    /// The server's `Retry-After` value in seconds, or 0 if it sent none.
     rest: Arc<AtomicU64>,
 }
 
 impl Https {
-    /// Trusts these authorities in PEM, or those of the system.
+    /// Creates a client that trusts the given CA certificates (PEM), or the system trust store if
+    /// there are none.
     pub(super) fn new(authorities: &str) -> Result<Self> {
         let tls = if authorities.trim().is_empty() {
             web_client::system_tls()?
@@ -48,7 +47,7 @@ impl Https {
         Ok(Self { tls, rest: Arc::default() })
     }
 
-    /// How long the authority wants to be left alone.
+    /// Returns the delay that the server requested with `Retry-After`.
     pub(super) fn rest(&self) -> Duration {
         Duration::from_secs(self.rest.load(Ordering::Relaxed))
     }

@@ -1,4 +1,4 @@
-//! One order of a certificate (RFC 8555 §7).
+//! Orders one certificate (RFC 8555 §7).
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ use zeroize::Zeroizing;
 
 use super::{http::Https, questions::to_hex};
 
-/// How long the authority may think about the answers, and about the certificate.
+/// How long the CA is polled while it validates the challenges and while it issues the certificate.
 const THINKS: RetryPolicy =
     RetryPolicy::new().initial_delay(Duration::from_secs(1)).timeout(Duration::from_secs(300));
 
-/// What is wanted, as settings and nodes say.
+/// The desired certificate and ACME account, derived from the settings and the node names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wish {
     pub(super) directory: String,
@@ -31,41 +31,42 @@ pub(super) struct Wish {
 }
 
 impl Wish {
-    /// Another text is another wish.
+    /// Returns a string that changes whenever the configuration changes.
     pub(super) fn text(&self) -> String {
         let Self { directory, names, contact, authorities } = self;
         let authorities = digest::digest(&digest::SHA256, authorities.as_bytes());
         format!("{directory} {} {contact} {}", names.join(","), to_hex(authorities.as_ref()))
     }
 
-    /// Where the authority may write to, as it wants to have it.
+    /// Returns the contact address as the `mailto:` URL that ACME requires.
     fn contact_url(&self) -> Option<String> {
         (!self.contact.is_empty()).then(|| format!("mailto:{}", self.contact))
     }
 }
 
-/// Why there is no certificate.
+/// The reason why an ACME request failed.
 #[derive(Debug)]
 pub(super) struct Refused {
-    /// What the authority said, and what to do.
+    /// The CA's error message, with advice for the administrator.
     pub(super) problem: String,
-    /// How long it wants to be left alone, if it said so.
+    /// The delay that the CA requested with `Retry-After`, or zero.
     pub(super) rest: Duration,
 }
 
-/// Says what the authority will ask; returns when all nodes can answer.
+/// Distributes challenge responses to all nodes.
 pub(super) trait Publish {
-    /// Names with the hash that answers for each.
+    /// Publishes each name in `state` with its key authorization digest, and returns when all nodes
+    /// can respond to the challenges.
     async fn publish(&self, state: &Ordering) -> Result<()>;
 }
 
-/// Whether the account at the authority has another address than the one that is wanted.
+/// Returns whether the contact address of the ACME account differs from the configured one.
 pub(super) fn has_moved(wish: &Wish, state: &Ordering) -> bool {
     let has_account = state.account.is_some() && state.directory == wish.directory;
     has_account && state.contact != wish.contact
 }
 
-/// Tells the authority where it may write to.
+/// Updates the contact address of the ACME account.
 pub(super) async fn move_to(wish: &Wish, state: &mut Ordering) -> Result<(), Refused> {
     let https = https(wish)?;
     let told = async {
@@ -84,7 +85,7 @@ fn https(wish: &Wish) -> Result<Https, Refused> {
         .map_err(|error| Refused { problem: format!("{error:#}"), rest: Duration::ZERO })
 }
 
-/// Gets a certificate. What has to be kept is in `state`, also after a failure.
+/// Orders a certificate. The caller must persist `state` afterwards, even after a failure.
 pub(super) async fn order(
     wish: &Wish,
     state: &mut Ordering,
@@ -107,7 +108,8 @@ async fn attempt(
     let order = account.new_order(&NewOrder::new(&identifiers)).await;
     if let Err(Error::Api(problem)) = &order {
         state.asks_consent = kind(problem) == "userActionRequired";
-        // the authority has forgotten it, or it stands for terms of before: the next attempt makes another one
+        // The CA no longer knows the account, or the account accepted outdated terms. The next
+        // attempt creates a new one.
         if state.asks_consent || kind(problem) == "accountDoesNotExist" {
             state.account = None;
         }
@@ -123,7 +125,8 @@ async fn attempt(
     Ok(KeyPair { certificate, key, ordered: Some(wish.directory.clone()), ..KeyPair::default() })
 }
 
-/// Where the terms of service are (RFC 8555 §7.1.1); empty if there are none.
+/// Fetches the URL of the terms of service (RFC 8555 §7.1.1). Returns an empty string if there are
+/// none.
 async fn terms(https: &Https, directory: &str) -> Result<String> {
     let request = Request::get(directory).body(Empty::<Bytes>::new());
     let mut answer = https.ask(request.map_err(|_| anyhow!("{directory:?} is no URL"))?).await?;
@@ -136,12 +139,12 @@ async fn terms(https: &Https, directory: &str) -> Result<String> {
             answer.parts.status
         )
     })?;
-    // it becomes a link on a page
+    // The URL becomes a link in the web UI, so only HTTPS is accepted.
     let terms = read["meta"]["termsOfService"].as_str().filter(|url| url.starts_with("https://"));
     Ok(terms.unwrap_or_default().to_owned())
 }
 
-/// The account of before, or a new one.
+/// Returns the stored ACME account, or creates a new one.
 async fn account(wish: &Wish, state: &mut Ordering, https: &Https) -> Result<Account> {
     let builder = Account::builder_with_http(Box::new(https.clone()));
     let kept = state.account.as_ref().filter(|_| state.directory == wish.directory);
@@ -164,14 +167,14 @@ async fn account(wish: &Wish, state: &mut Ordering, https: &Https) -> Result<Acc
     Ok(account)
 }
 
-/// Shows that the names lead to our nodes.
+/// Proves control of each name with the tls-alpn-01 challenge.
 async fn prove(order: &mut Order, state: &mut Ordering, publish: &impl Publish) -> Result<()> {
     state.questions.clear();
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
         if authorization.status != AuthorizationStatus::Pending {
-            // the authority remembers an answer
+            // The CA has cached an earlier authorization.
             continue;
         }
         let name = authorization.identifier().to_string();
@@ -199,13 +202,13 @@ async fn prove(order: &mut Order, state: &mut Ordering, publish: &impl Publish) 
     }
     match order.poll_ready(&THINKS).await {
         Ok(OrderStatus::Ready) => Ok(()),
-        // what was wrong is said of each name, not of the order
+        // The error details are in the authorization of each name, not in the order.
         Ok(_) | Err(Error::Api(_)) => Err(failed(order).await),
         Err(error) => Err(error.into()),
     }
 }
 
-/// What the authority found at the names.
+/// Collects the validation errors of all authorizations.
 async fn failed(order: &mut Order) -> anyhow::Error {
     let mut problems = Vec::new();
     let mut authorizations = order.authorizations();
@@ -228,13 +231,13 @@ fn words(error: &anyhow::Error) -> String {
     }
 }
 
-/// The last word of the type of a problem (RFC 8555 §6.7).
+/// Returns the last segment of the problem type URN (RFC 8555 §6.7).
 fn kind(problem: &Problem) -> &str {
     let kind = problem.r#type.as_deref().unwrap_or_default();
     kind.rsplit(':').next().unwrap_or_default()
 }
 
-/// What the authority said, and what to do about it.
+/// Formats the CA's error message with advice for the administrator.
 fn explained(problem: &Problem) -> String {
     let said = problem.detail.as_deref().unwrap_or("no reason given").trim_end_matches('.');
     let todo = match kind(problem) {

@@ -1,4 +1,5 @@
-//! An authority that is asked for a certificate asks the names in it: whichever node it comes to answers.
+//! Responds to tls-alpn-01 challenges. The CA may connect to any node, so every node holds the
+//! responses.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,10 +10,10 @@ use posthouse_provisioning::Parts;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use tokio_util::sync::CancellationToken;
 
-/// How often it is looked at when nothing says that the directory has changed.
+/// The interval at which the directory is checked for new challenges.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Keeps the answers of this node as the directory has them, until `stop`.
+/// Keeps this node's challenge responses in sync with the directory until `stop` is cancelled.
 pub(in crate::run) async fn run(parts: Parts, tls: ServerTls, stop: CancellationToken) {
     let mut seen: Option<Arc<Vec<u8>>> = None;
     let mut answered = Vec::new();
@@ -41,7 +42,8 @@ fn answer(tls: &ServerTls, questions: &[(String, String)]) -> Result<()> {
     Ok(tls.answer_authority(answers.collect::<Result<_>>()?)?)
 }
 
-/// RFC 8737 §3: a certificate of the name by itself, with the hash in it.
+/// Creates the self-signed certificate for `name` that contains the key authorization digest
+/// (RFC 8737 §3).
 fn certificate(name: &str, hash: &str) -> Result<(String, Vec<u8>, Vec<u8>)> {
     let hash = from_hex(hash).context("the hash is damaged")?;
     ensure!(hash.len() == 32, "the hash is not one of SHA-256");

@@ -61,7 +61,7 @@ fn after_a_failure_it_waits_unless_something_else_is_wanted() {
     }
     let wrong_clock = Ordering { next: 9_999 * DAY, ..state.clone() };
     assert!(is_due(&wrong_clock, &ours, Timestamp(DAY)));
-    // nobody agrees to changed terms by letting time pass
+    // Changed terms of service are not accepted merely because time has passed.
     let directory = "https://a/".to_owned();
     let asked = Ordering { asks_consent: true, directory, ..state };
     assert!(!is_due(&asked, &ours, Timestamp(9 * DAY)));
@@ -137,11 +137,11 @@ async fn what_was_ordered_takes_the_place_only_of_what_was_there_when_it_was_ord
     let begun = before();
     orders.take(&ordered, begun.as_ref()).await.unwrap();
     assert!(present() == Some(ordered.clone()));
-    // given meanwhile, and ordering is on again
+    // An administrator uploaded a certificate during the order, and ACME is enabled again.
     give(&by_hand).await;
     orders.take(&ordered, begun.as_ref()).await.unwrap();
     assert!(present() == Some(by_hand.clone()));
-    // ordering was ended meanwhile
+    // ACME was disabled during the order.
     set("false").await;
     orders.take(&ordered, before().as_ref()).await.unwrap();
     assert!(present() == Some(by_hand));

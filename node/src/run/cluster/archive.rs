@@ -1,4 +1,5 @@
-//! The upkeep of the archive: retention, seals, and volumes in stores that are out of use. Only the leader of the domain group does it.
+//! Archive maintenance: applies retention, seals volumes and moves volumes out of retired stores.
+//! Only the leader of the domain group runs it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,16 +8,16 @@ use posthouse_directory::Directory;
 
 use super::Cluster;
 
-/// Between two looks at stores that are out of use.
+/// The interval at which retired stores are checked.
 const LOOK: Duration = Duration::from_secs(2);
-/// Retention goes by a time that was said so long ago already: a clock that is wrong for a shorter time erases nothing.
+/// Retention uses the earlier of two clock readings taken this far apart, so a clock that is wrong
+/// for a shorter time erases nothing.
 const SETTLING: Duration = Duration::from_secs(10 * 60);
-/// Between two rounds of retention and seals.
+/// The interval between retention and sealing runs.
 const ROUND: Duration = Duration::from_secs(6 * 3600);
-/// After something has failed.
 const AGAIN: Duration = Duration::from_secs(30);
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let (parts, clock) = (&cluster.parts, &cluster.parts.env.clock);
     let (directory, stores, env) =
@@ -52,7 +53,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// What may be lost of the archive with a node: a store without users can have volumes, and nobody can ask one that is away.
+/// Describes the archive data that could be lost with a node. A store without users can still hold
+/// volumes, and an offline store cannot be queried.
 pub(super) fn lost_with(directory: &Directory, node: u64) -> Vec<String> {
     let is_used = posthouse_archive::archives(directory) || !Sealing::all(directory).is_empty();
     let alone = directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);

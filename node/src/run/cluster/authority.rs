@@ -1,5 +1,5 @@
-//! The cluster's certificate authority: kept sealed in the directory, so that every node can certify; its
-//! rotation; and the renewal of this node's own certificate.
+//! The cluster CA, its rotation and the renewal of this node's certificate. The CA is stored
+//! encrypted in the directory, so that every node can issue certificates.
 
 use anyhow::{Context, Result};
 use posthouse_cluster::{
@@ -12,49 +12,51 @@ use zeroize::Zeroizing;
 use super::{Cluster, on_disk};
 use crate::identity;
 
-/// Name of the secret in the directory.
+/// The name of the secret in the directory.
 pub(crate) const SECRET: &str = "cluster.authority";
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The authority that certifies, and the one that it replaces.
+/// The current CA and, during a rotation, the CA that it replaces.
 pub(super) struct Authorities {
     newest: Authority,
     older: Option<Authority>,
 }
 
 impl Authorities {
-    /// Who certifies from now on.
+    /// Returns the CA that issues new certificates.
     pub(super) fn newest(&self) -> &Authority {
         &self.newest
     }
 
-    /// Who certified until now.
+    /// Returns the CA that is being replaced, or the current CA if no rotation is in progress.
     fn oldest(&self) -> &Authority {
         self.older.as_ref().unwrap_or(&self.newest)
     }
 
-    /// The one that certified `certificate`: joining nodes must know the cluster by what this node shows.
+    /// Returns the CA that issued `certificate`. A joining node must identify the cluster by the CA
+    /// of the certificate that this node presents.
     pub(super) fn of(&self, certificate: &[u8]) -> &Authority {
         let older = self.older.as_ref();
         let older = older.filter(|authority| issued_by(certificate, authority.certificate_der()));
         older.unwrap_or(&self.newest)
     }
 
-    /// Whether one is being replaced.
+    /// Returns whether a CA rotation is in progress.
     pub(super) fn is_rotating(&self) -> bool {
         self.older.is_some()
     }
 
-    /// Certificates of all that are trusted, the newest first.
+    /// Returns the certificates of all trusted CAs, newest first.
     pub(super) fn certificates(&self) -> Vec<Vec<u8>> {
         let all = std::iter::once(&self.newest).chain(&self.older);
         all.map(|authority| authority.certificate_der().to_vec()).collect()
     }
 
-    /// The one that joining nodes know the cluster by.
+    /// Returns the fingerprint of the established CA and, during a rotation, that of its
+    /// replacement.
     pub(super) fn fingerprints(&self) -> (String, Option<String>) {
         let text = |authority: &Authority| hex(&authority.fingerprint());
         match &self.older {
@@ -63,7 +65,7 @@ impl Authorities {
         }
     }
 
-    /// Days until the newest one ends.
+    /// Returns the number of days until the newest CA expires.
     pub(super) fn days_left(&self, now: Timestamp) -> i64 {
         (time_left(self.newest.certificate_der(), now).as_secs() / 86_400) as i64
     }
@@ -93,7 +95,8 @@ impl Authorities {
 }
 
 impl Cluster {
-    /// What the directory has, or what this first node made.
+    /// Returns the CAs from the directory, or the pending CA if this first node has not published
+    /// it yet.
     pub(super) fn authorities(&self) -> Result<Authorities> {
         if let Some(bytes) = self.parts.auth.secret(SECRET) {
             return Authorities::from_bytes(&bytes)
@@ -105,14 +108,14 @@ impl Cluster {
         Ok(Authorities { newest: Authority::from_bytes(pending)?, older: None })
     }
 
-    /// Whether this node made an authority that the directory may not have yet. Reads the disk.
+    /// Loads a CA that this node created and may not have published yet. This reads from disk.
     pub(super) fn recall_authority(&self) -> Result<()> {
         let pending = identity::pending_authority(&self.layout.links())?;
         *self.pending.lock() = pending.map(|authority| authority.to_bytes());
         Ok(())
     }
 
-    /// Puts the authority that this first node made into the directory.
+    /// Stores the CA that this first node created in the directory.
     pub(super) async fn publish_authority(&self) -> Result<()> {
         let Some(newest) = self.pending.lock().clone() else { return Ok(()) };
         let newest = Authority::from_bytes(&newest)?;
@@ -127,8 +130,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Follows the directory: trusts the authorities that it has, and renews this node's certificate when it is
-    /// about to end or rests on the older one. Writes a file.
+    /// Trusts the CAs that are in the directory, and renews this node's certificate if it is about
+    /// to expire or was issued by the old CA. This may write a file.
     pub(super) fn follow_authority(&self) -> Result<()> {
         let Ok(authorities) = self.authorities() else { return Ok(()) };
         let now = self.parts.env.clock.now();
@@ -142,7 +145,7 @@ impl Cluster {
             return Ok(());
         }
         trust.authorities = certificates.clone();
-        // both are trusted before anybody shows a certificate of the new one
+        // Both CAs must be trusted before any node presents a certificate from the new one.
         self.links.set_authorities(certificates)?;
         if renew {
             let node = NodeId(self.parts.node);
@@ -154,12 +157,13 @@ impl Cluster {
         self.keep(trust)
     }
 
-    /// Fingerprints of the authorities that this node trusts at the moment.
+    /// Returns the fingerprints of the CAs that this node currently trusts.
     pub(super) fn trusted(&self) -> Vec<String> {
         self.identity.lock().trust.authorities.iter().map(|der| hex(&fingerprint(der))).collect()
     }
 
-    /// Whether all members said that they trust the newest authority: only then is a certificate of it shown.
+    /// Returns whether all other members have reported that they trust `ca`. Only then may a
+    /// certificate from that CA be presented.
     fn all_trust(&self, authority: &Authority) -> bool {
         let wanted = hex(&authority.fingerprint());
         let nodes = self.parts.directory.nodes().into_iter();
@@ -167,12 +171,12 @@ impl Cluster {
         others.all(|node| self.heard(node.id).is_some_and(|said| said.trusts.contains(&wanted)))
     }
 
-    /// Fingerprint of the authority that this node's certificate rests on.
+    /// Returns the fingerprint of the CA that issued this node's certificate.
     pub(super) fn shown_fingerprint(&self, authorities: &Authorities) -> [u8; 32] {
         authorities.of(&self.identity.lock().trust.certificate).fingerprint()
     }
 
-    /// Members without a certificate of the newest authority, as far as is known.
+    /// Returns the members that are not known to have a certificate from the newest CA.
     pub(super) fn late_nodes(&self, authorities: &Authorities) -> Vec<u64> {
         let newest = hex(&authorities.newest().fingerprint());
         let (_, own) = self.certificate_state(self.parts.env.clock.now());
@@ -184,7 +188,8 @@ impl Cluster {
         late.map(|node| node.id).collect()
     }
 
-    /// Days until this node's certificate ends, and the fingerprint of the authority that it rests on.
+    /// Returns the number of days until this node's certificate expires, and the fingerprint of its
+    /// issuer.
     pub(super) fn certificate_state(&self, now: Timestamp) -> (i64, String) {
         let identity = self.identity.lock();
         let days = time_left(&identity.trust.certificate, now).as_secs() / 86_400;
@@ -197,7 +202,7 @@ impl Cluster {
         (days as i64, issuer.unwrap_or_default())
     }
 
-    /// Begins to replace the authority: from now on both are trusted and the new one certifies.
+    /// Starts a CA rotation. From now on, both CAs are trusted and the new one issues certificates.
     pub(super) async fn begin_rotation(&self, actor: Actor) -> Result<()> {
         let present = self.authorities()?;
         let now = self.parts.env.clock.now();
@@ -207,7 +212,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Ends it: the older one is not trusted any more.
+    /// Finishes a CA rotation by removing the old CA from the trusted set.
     pub(super) async fn finish_rotation(&self, actor: Actor) -> Result<()> {
         let present = self.authorities()?;
         let only = Authorities { newest: present.newest, older: None };

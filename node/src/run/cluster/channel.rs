@@ -1,4 +1,5 @@
-//! The leader of the domain group holds the secure channel to the directory's controllers: a machine account has one session there.
+//! Forwards secure channel requests to the leader of the domain group. The leader holds the only
+//! secure channel to the domain controllers, because a machine account can have only one session.
 
 use std::{sync::Weak, time::Duration};
 
@@ -10,7 +11,7 @@ use posthouse_cluster::{
 
 use super::{Cluster, status::Question};
 
-/// The way to that node.
+/// Routes requests to the node that holds the secure channel.
 pub(super) struct Leader(pub(super) Weak<Cluster>);
 
 impl ChannelHolder for Leader {
@@ -22,7 +23,7 @@ impl ChannelHolder for Leader {
         let cluster = self.0.upgrade()?;
         let leader = cluster.parts.directory.leader()?;
         let peers = cluster.links.peers();
-        // The node itself is no peer.
+        // The local node is not among its own peers, so the leader itself gets `None`.
         if !peers.iter().any(|peer| peer.node == leader && peer.reachable) {
             return None;
         }

@@ -1,4 +1,4 @@
-//! What the API may ask of the cluster.
+//! Implements the cluster operations of the admin API.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,26 +12,26 @@ use uuid::Uuid;
 
 use super::Cluster;
 
-/// Nodes whose addresses are in a code: enough that one of them answers.
+/// The number of nodes whose addresses are included in an invite code, so that at least one is
+/// likely to respond.
 const NODES_IN_CODE: usize = 3;
-/// Addresses in a code: it is typed by people.
+/// The number of addresses in an invite code is limited because people type the code.
 const ADDRESSES_IN_CODE: usize = 4;
-/// Shortest life of an invite.
 const SHORTEST: Duration = Duration::from_secs(60);
 /// How long an invite waits for a node that has just started to register its addresses, and how often it checks.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 const REGISTRATION_POLL: Duration = Duration::from_millis(20);
 
-/// The handle that the API gets.
+/// The implementation of `ClusterControl` for the admin API.
 pub(in crate::run) struct Control(pub(super) Arc<Cluster>);
 
 impl Cluster {
-    /// The handle for the API.
+    /// Returns the handle for the admin API.
     pub(in crate::run) fn control(self: &Arc<Self>) -> Arc<dyn ClusterControl> {
         Arc::new(Control(self.clone()))
     }
 
-    /// Whether settings can be changed; the error says why not.
+    /// Checks that settings can be changed. The error gives the reason if they cannot.
     pub(super) fn writable(&self) -> Result<(), String> {
         self.parts.directory.read_only_reason().map_or(Ok(()), Err)
     }
@@ -84,7 +84,8 @@ impl Cluster {
         }
     }
 
-    /// This node's addresses first, then those of others that answer.
+    /// Returns the addresses for an invite code: this node's first, then those of other reachable
+    /// nodes.
     fn addresses_for_code(&self) -> Vec<String> {
         let peers = self.links.peers();
         let answers = |id: u64| peers.iter().any(|peer| peer.node.0 == id && peer.reachable);
@@ -92,7 +93,7 @@ impl Cluster {
         nodes.retain(|n| n.is_member() && (n.id == self.parts.node || answers(n.id)));
         nodes.sort_by_key(|node| node.id != self.parts.node);
         let mut own: Vec<_> = nodes.iter().take(NODES_IN_CODE).map(|n| n.links.iter()).collect();
-        // one of each in turn
+        // The addresses are taken from the nodes in round-robin order.
         let mut all: Vec<String> = Vec::new();
         while all.len() < ADDRESSES_IN_CODE {
             let before = all.len();
@@ -127,7 +128,7 @@ impl Cluster {
     }
 }
 
-/// A refused or failed change, for the API.
+/// Converts a rejected or failed directory change into an API error.
 pub(super) fn changed(error: ChangeError) -> ClusterError {
     match error {
         ChangeError::Refused(refusal) => ClusterError::Refused(refusal.to_string()),
@@ -220,7 +221,7 @@ impl ClusterControl for Control {
 }
 
 impl Cluster {
-    /// An invite for whoever replaces a node.
+    /// Creates an invite for the node that replaces a failed node.
     pub(super) async fn replacement_invite(&self, actor: Actor) -> Result<NewInvite, ClusterError> {
         let minutes = self.parts.directory.integer(key::CLUSTER_INVITE_MINUTES);
         self.make_invite(actor, None, Duration::from_secs(minutes * 60)).await

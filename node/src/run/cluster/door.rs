@@ -1,4 +1,4 @@
-//! Admitting new nodes: what joining needs from the directory.
+//! Handles join requests by registering new nodes in the directory.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -12,10 +12,10 @@ use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusal, JoinInfo, J
 
 use super::Cluster;
 
-/// Port of other nodes where a new node does not say another one.
+/// The cluster port that is assumed if a joining node advertises no address.
 const NODE_PORT: u16 = 4041;
 
-/// The door of this node.
+/// This node's handler for join requests.
 pub(super) struct NodeDoor(pub(super) Arc<Cluster>);
 
 impl Door for NodeDoor {
@@ -72,12 +72,12 @@ impl Cluster {
         };
         tracing::info!(target: "security", node = joined.node, host = request.host, %from, "a node joined");
         let admission = self.admission(joined, &request);
-        // who knocks again gets the same number
+        // The error is transient, because a repeated join request gets the same node id.
         admission.map_err(|error| JoinRefusal::NotNow(format!("{error:#}")))
     }
 
-    /// A member that was away while the authority was replaced knocks with its own key: it gets what it missed. The
-    /// invite is spent.
+    /// Issues a new certificate to an existing member that was offline during a CA rotation and now
+    /// requests to join with its existing key. This consumes the invite.
     async fn readmit(
         &self,
         invite: InviteId,
@@ -112,7 +112,8 @@ impl Cluster {
         let now = self.parts.env.clock.now();
         let certificate = authorities.newest().certify(&request.public_key, node, now, VALIDITY)?;
         let mut peers = self.known_peers();
-        // the new node may call at once; the file for the next start is written by `follow`, and by nobody else
+        // The new node may connect immediately. Only `local_state` writes the peer file for the
+        // next start.
         self.links.set_peers(peers.clone());
         peers.retain(|peer| peer.node != node);
         peers.extend(self.own_peer());
@@ -129,7 +130,8 @@ impl Cluster {
     }
 }
 
-/// Where the new node is reached: what it says, or where it knocks from.
+/// Returns the addresses that a joining node advertises or, if there are none, its source address
+/// with the default port.
 fn links_of(request: &JoinRequest, from: SocketAddr) -> Vec<String> {
     match request.addresses.is_empty() {
         true => vec![SocketAddr::new(from.ip(), NODE_PORT).to_string()],

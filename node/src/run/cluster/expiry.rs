@@ -1,4 +1,4 @@
-//! Forgetting what has expired in the directory, by a time that no single wrong clock makes.
+//! Purges expired entries from the directory, using a time that no single wrong clock can distort.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,11 +6,12 @@ use posthouse_cluster::Timestamp;
 
 use super::Cluster;
 
-/// How often the leader of the domain group looks. What it forgets had expired at the look before, too: a clock that is wrong
-/// for a shorter time, as one often is just after a start, ends nothing.
+/// The interval at which the leader of the domain group purges. An entry must also have been
+/// expired at the previous check, so a clock that is wrong for a shorter time, as is common just
+/// after boot, purges nothing.
 const INTERVAL: Duration = Duration::from_secs(10 * 60);
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut before = None;
     loop {
@@ -26,7 +27,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 }
 
 impl Cluster {
-    /// What the clocks of the nodes that answer say together.
+    /// Returns the median of the clocks of all responding nodes.
     pub(super) fn common_time(&self) -> Timestamp {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let said = nodes.filter_map(|node| self.heard(node.id)).map(|status| status.now);
@@ -34,7 +35,8 @@ impl Cluster {
     }
 }
 
-/// The clock in the middle; of two in the middle the earlier one, since what is forgotten late does no harm.
+/// Returns the median time. For an even count, returns the earlier of the two middle values,
+/// because purging late is harmless.
 fn middle(mut others: Vec<Timestamp>, own: Timestamp) -> Timestamp {
     others.push(own);
     others.sort_unstable();

@@ -1,4 +1,5 @@
-//! Failed sign-ons are remembered by the node where they failed; administrators want to see them from every node.
+//! Collects failed logins from all nodes for administrators. Each node records only the failures
+//! that occurred on it.
 
 use std::time::Duration;
 
@@ -8,17 +9,17 @@ use posthouse_http::{FailureList, FailureView};
 
 use super::{Cluster, status::Question};
 
-/// How long another node is waited for: a page is waiting.
+/// The timeout for another node's response. It is short because the web UI is waiting.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 impl Cluster {
-    /// What failed here, for another node.
+    /// Returns this node's failed logins, serialised for another node.
     pub(super) fn own_failures(&self, name: Option<&str>, limit: usize) -> Result<Bytes, String> {
         let failures = FailureView::newest(&self.parts.auth, &self.config.host, name, limit);
         serde_json::to_vec(&failures).map(Bytes::from).map_err(|error| error.to_string())
     }
 
-    /// What failed with the others; the whole list is not in order.
+    /// Returns the failed logins of all other nodes. The combined list is not sorted.
     pub(super) async fn failures_of_others(
         &self,
         name: Option<String>,

@@ -1,4 +1,4 @@
-//! Replicas whose database was lost on this node, while they are filled anew from others.
+//! Reseeds replicas whose local database was lost, by copying it from other nodes.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -9,10 +9,10 @@ use posthouse_directory::StoreInfo;
 use super::Cluster;
 use crate::{damaged, start::open_store};
 
-/// Pause after no other node could give a copy.
+/// The delay after no other node could provide a copy.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// What is being filled, and what was wrong with it.
+/// The stores that are being reseeded, each with the reason.
 #[derive(Default)]
 pub(super) struct Filling(Mutex<BTreeMap<GroupId, String>>);
 
@@ -23,7 +23,8 @@ impl Filling {
 }
 
 impl Cluster {
-    /// Gets the database of a store from another node in the background, and opens the replica then.
+    /// Fetches the database of a store from another node in the background, and then opens the
+    /// replica.
     pub(super) fn fill_anew(self: &Arc<Self>, store: GroupId, why: String) {
         self.filling.0.lock().insert(store, why);
         let (this, stop) = (self.clone(), self.stop.clone());
@@ -37,7 +38,8 @@ impl Cluster {
         loop {
             let stores = self.parts.directory.stores();
             let info = stores.into_iter().find(|info| info.id.0 == store.0);
-            // it may not be wanted here any more; as long as the log has it, its vote may be needed
+            // The replica may no longer be assigned to this node, but its vote may be needed as
+            // long as the Raft log has the group.
             let wanted = |info: &StoreInfo| {
                 info.replicas.contains(&self.parts.node) || self.node.logged().contains(&store)
             };
@@ -56,8 +58,10 @@ impl Cluster {
         }
     }
 
-    /// Whether a store loses nothing by it that this node begins its replica anew: most voters are there without it. Where nothing is
-    /// applied here any more, one other replica is enough: the log here goes on from that.
+    /// Returns whether this node can reset its replica without endangering the store, which
+    /// requires a quorum of other running voters. If the local replica has stopped applying
+    /// entries, one other replica is enough, because the local Raft log continues from that
+    /// replica's state.
     pub(super) fn can_spare(&self, store: GroupId) -> bool {
         let Some(local) = self.parts.stores.store(store) else { return false };
         let members = local.group().members();
@@ -74,7 +78,7 @@ impl Cluster {
         }
     }
 
-    /// What is wrong with databases on this node, in words.
+    /// Describes the problems of the databases on this node.
     pub(super) fn damages(&self) -> Vec<String> {
         let filling = self.filling.0.lock().clone().into_iter().map(|(store, why)| {
             format!(

@@ -1,4 +1,4 @@
-//! Makes this node what the directory says that it is: peers, authorities, replicas of stores.
+//! Reconciles this node's peers, trusted CAs and store replicas with the directory.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -9,10 +9,10 @@ use tokio::sync::broadcast::error::RecvError;
 use super::{Cluster, on_disk};
 use crate::{damaged, given_up, start::open_store};
 
-/// How often it is looked at although nothing was heard.
+/// The interval between reconciliations when the directory reports no change.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut updates = cluster.parts.directory.updates();
     let clock = cluster.parts.env.clock.clone();
@@ -49,8 +49,9 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 }
 
 impl Cluster {
-    /// Opens replicas that this node should have, and gives up those that the others go on without. Until then a replica
-    /// that is no longer wanted runs, after a restart too: its vote may be needed to let it go.
+    /// Opens the replicas that are assigned to this node, and removes those whose group has dropped
+    /// this node. Until then an unassigned replica keeps running, even after a restart, because its
+    /// vote may be needed for its own removal.
     async fn follow_stores(self: &Arc<Self>) {
         self.finish_giving_up().await;
         self.let_go_unwanted().await;
@@ -82,7 +83,7 @@ impl Cluster {
         if let_go().is_empty() {
             return;
         }
-        // after a start the directory may be a little behind and not know a store yet
+        // After a restart, the local directory may lag and not know a store yet.
         if self.parts.directory.group().read_barrier().await.is_err() {
             return;
         }
@@ -91,7 +92,8 @@ impl Cluster {
         }
     }
 
-    /// Closes replicas whose state is not the one that their group went on with; they are opened again without it.
+    /// Closes replicas that have diverged from their group, or that are corrupt and can be spared.
+    /// They are reopened without their old state.
     async fn begin_anew(&self) {
         for store in self.parts.stores.local() {
             let (id, folder) = (store.id(), self.layout.store(store.id().0));
@@ -137,10 +139,12 @@ impl Cluster {
         }
     }
 
-    /// Whether the group of a store goes on without this node: its leader says so, or the directory has forgotten it.
+    /// Returns whether the group of a store has dropped this node: either its leader reports so, or
+    /// the directory no longer lists the store.
     fn is_let_go(&self, store: GroupId, stores: &[StoreInfo]) -> bool {
         let Some(info) = stores.iter().find(|info| info.id.0 == store.0) else {
-            // An empty directory is one that is not here yet.
+            // An empty store list means that the directory has not been replicated to this node
+            // yet.
             return !stores.is_empty();
         };
         info.replicas.iter().any(|node| {
@@ -153,7 +157,7 @@ impl Cluster {
         })
     }
 
-    /// Keeps the files of a store that the directory does not know.
+    /// Preserves the files of a store that the directory does not list.
     async fn set_aside(&self, store: GroupId) {
         let folder = self.layout.set_aside(store.0);
         match given_up::set_aside(&self.node, &self.layout, store.0).await {
@@ -166,7 +170,8 @@ impl Cluster {
         }
     }
 
-    /// Gives up this node's replica of a store and the room that it takes.
+    /// Removes this node's replica of a store and frees its disk space. A store that is unknown to
+    /// the directory and not empty is preserved instead.
     async fn let_go(&self, store: GroupId) {
         let listed = self.parts.directory.stores().iter().any(|info| info.id.0 == store.0);
         let removed = self.parts.stores.remove(store);

@@ -1,5 +1,5 @@
-//! What the leader of the domain group does: it decides what should be, writes that into the directory, and
-//! keeps the domain group itself in order.
+//! The cluster controller, which runs on the leader of the domain group. It decides the desired
+//! placement, writes it to the directory and manages the membership of the domain group.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,12 +15,12 @@ use super::{
     seen::{Said, Seen, replica_of},
 };
 
-/// How often it looks.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A member that has all but so many entries has everything: the rest is on its way.
+/// A member that lags by at most this many log entries counts as up to date, because the remaining
+/// entries are in flight.
 const READY_LAG: u64 = 1_000;
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {
@@ -87,7 +87,7 @@ impl Cluster {
         }
     }
 
-    /// The older authority goes when no member needs it any more.
+    /// Removes the old CA when no member needs it any more.
     async fn end_rotation(&self) {
         let Ok(authorities) = self.authorities() else { return };
         if !authorities.is_rotating() || !self.late_nodes(&authorities).is_empty() {
@@ -99,13 +99,13 @@ impl Cluster {
         }
     }
 
-    /// What this node sees of the cluster.
+    /// Returns this node's view of the cluster, as input for placement decisions.
     pub(super) async fn world(&self) -> View {
         let said = self.said().await;
         self.world_of(&said)
     }
 
-    /// The same, of what the nodes said.
+    /// Builds the placement view from the given node statuses.
     pub(super) fn world_of(&self, said: &Said) -> View {
         let directory = &self.parts.directory;
         let nodes = directory.nodes().into_iter().filter(NodeInfo::is_member);
@@ -154,7 +154,7 @@ fn store_of(info: StoreInfo, directory: &Directory, said: &Said) -> StoreView {
         replicas: info.replicas.into_iter().map(NodeId).collect(),
         wanted: info.wanted,
         retired: info.retired,
-        // of a store that does not answer the directory knows
+        // The directory knows the number of mailboxes even if the store does not respond.
         mailboxes: known.map_or(0, |replica| replica.mailboxes).max(directory.mailboxes(info.id)),
         spooled: known.map(|replica| replica.spooled),
         bytes: known.map_or(0, |replica| replica.bytes),
@@ -163,7 +163,8 @@ fn store_of(info: StoreInfo, directory: &Directory, said: &Said) -> StoreView {
     }
 }
 
-/// The membership of a group. Without a leader only those are ready that have as much as anybody who answers.
+/// Returns the membership of a group. Without a leader, only the members with the most up-to-date
+/// log among the responding nodes are ready.
 fn group_view(id: GroupId, said: &Said) -> GroupView {
     let seen = Seen::of(id, said);
     let voters = |wanted: bool| seen.numbers(wanted).into_iter().map(NodeId).collect();
@@ -186,7 +187,7 @@ fn is_complete(store: GroupId, node: NodeId, said: &Said) -> bool {
     replica_of(store.0, node.0, said).is_some_and(|replica| replica.complete)
 }
 
-/// One change of a group's members.
+/// Applies one membership change to a group.
 pub(super) async fn take(group: &Group, step: MemberStep, why: &str) {
     let text = step.to_string();
     let done = match step {

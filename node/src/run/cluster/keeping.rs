@@ -1,5 +1,6 @@
-//! Clean-out by age, and the look for mailboxes without a user. Only the leader of the domain group does them; every node empties
-//! the bins of the stores that it leads.
+//! Applies retention policies and scans for mailboxes without a user, both on the leader of the
+//! domain group only. Every node also purges the expired recoverable items of the stores that it
+//! leads.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,17 +9,21 @@ use posthouse_retention::{catch_up, clean::Cleaner, kept};
 
 use super::Cluster;
 
-/// Pause between looks at whether something is due.
+/// The interval at which the leader checks whether a job is due.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// Nothing is cleaned out unasked so soon after a start: the clock may still be wrong. Nor again so soon after a look.
+/// The delay after startup before retention runs automatically, because the clock may still be
+/// wrong. It is also the interval between checks of the schedule.
 const SETTLED: Duration = Duration::from_secs(10 * 60);
-/// From one look for mailboxes to the next, and after one that failed.
+/// The delay until the next scan for mailboxes without a user, after a successful scan and after a
+/// failed one.
 const SEARCH: (Duration, Duration) = (Duration::from_secs(6 * 3600), Duration::from_secs(60));
-/// Least time from one look at the bins to the next; with [`SETTLED`] that is an hour.
+/// The minimum interval between purges. With checks every [`CLOCK_CONFIRMATION_DELAY`], a purge
+/// runs once an hour.
 const BINS: Duration = Duration::from_secs(55 * 60);
 
-/// Erases from bins and trails what has had its time, until it is dropped. That cannot be undone, so no single wrong clock counts, none
-/// that is wrong for a short while, and no directory that is behind.
+/// Purges expired recoverable items and mailbox audit entries until the future is dropped. Purging
+/// is irreversible, so it guards against a single wrong clock, a briefly wrong clock and a stale
+/// directory.
 pub(super) async fn tend_bins(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;
@@ -36,7 +41,7 @@ pub(super) async fn tend_bins(cluster: Arc<Cluster>) {
     }
 }
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;

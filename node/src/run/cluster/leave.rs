@@ -1,4 +1,4 @@
-//! Leaving the cluster, and finding out that this node is no part of it any more.
+//! Leaves the cluster, and detects that this node has been removed from it.
 
 use std::sync::atomic::Ordering;
 
@@ -9,13 +9,13 @@ use posthouse_http::ClusterError;
 
 use super::{Cluster, control::changed, on_disk};
 
-/// What is said when this node finds out that it was removed.
+/// The message that is logged when this node detects its removal.
 pub(in crate::run) const REMOVED: &str = "this node was removed from the cluster, for good: it stops. To join again, empty its data folder first";
-/// Says, across restarts, that an administrator let this node leave.
+/// The marker file that records, across restarts, that an administrator asked this node to leave.
 const MARK: &str = "leaving";
 
 impl Cluster {
-    /// From now on this node is emptied, and goes as soon as nothing is left on it.
+    /// Starts draining this node. The node leaves the cluster as soon as it is empty.
     pub(super) async fn begin_to_leave(&self, actor: Actor) -> Result<(), ClusterError> {
         let mark = self.layout.links().join(MARK);
         on_disk(move || write_file(&mark, b"", false)).await.map_err(|error| {
@@ -23,12 +23,13 @@ impl Cluster {
         })?;
         let drain = Change::SetNodeState { node: self.parts.node, state: NodeState::Draining };
         self.parts.directory.change(actor, drain).await.map_err(changed)?;
-        // only now: a node that is in use and has the mark stays
+        // The flag is set last, because a node that is active while the flag is set cancels the
+        // leave.
         self.leaving.store(true, Ordering::SeqCst);
         Ok(())
     }
 
-    /// Forgets that this node was to leave: an administrator takes it into use again.
+    /// Cancels a pending leave after an administrator has returned the node to service.
     async fn stay(&self) {
         let mark = self.layout.links().join(MARK);
         let forgotten = on_disk(move || Ok(std::fs::remove_file(&mark)?)).await;
@@ -40,14 +41,14 @@ impl Cluster {
         tracing::info!(target: "operation", "this node stays in the cluster");
     }
 
-    /// Whether the mark lies there since an earlier start. Reads the disk.
+    /// Resumes a leave that was requested before the last restart. This reads from disk.
     pub(super) fn recall_leaving(&self) {
         if self.layout.links().join(MARK).exists() {
             self.leaving.store(true, Ordering::SeqCst);
         }
     }
 
-    /// Goes, if that was asked for and nothing is left here.
+    /// Leaves the cluster if that was requested and this node is fully drained.
     pub(super) async fn try_to_leave(&self) {
         if !self.leaving.load(Ordering::SeqCst) {
             return;
@@ -57,7 +58,8 @@ impl Cluster {
         }
         let view = self.world().await;
         let me = NodeId(self.parts.node);
-        // between two leaders nobody says who the members are: the store may still need this vote
+        // While a store has no leader, its membership is not authoritative, so it may still need
+        // this node's vote.
         if view.stores.iter().any(|store| store.stuck.voters.contains(&me)) {
             tracing::info!(target: "operation", waits_for = "a store has no leader.", "this node leaves");
             return;
@@ -76,7 +78,7 @@ impl Cluster {
         }
     }
 
-    /// Whether this node was removed.
+    /// Returns whether this node was removed from the cluster, and logs an error if so.
     pub(super) fn is_out(&self) -> bool {
         let removed = self.links.removed() || self.own_info().is_some_and(|info| !info.is_member());
         if removed {
@@ -85,7 +87,6 @@ impl Cluster {
         removed
     }
 
-    /// Whether another node answers.
     pub(super) fn is_reachable(&self, node: u64) -> bool {
         self.links.peers().iter().any(|peer| peer.node.0 == node && peer.reachable)
     }

@@ -1,4 +1,5 @@
-//! Each node remembers what became of the messages that it had; administrators want to see all of it.
+//! Cluster-wide message tracking. Each node records the messages that it handled, and queries merge
+//! the results of all nodes.
 
 use std::time::Duration;
 
@@ -15,18 +16,19 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{Cluster, status::Question};
 use crate::logging::RECENT;
 
-/// How long another node is waited for: a page is waiting.
+/// The timeout for another node's response. It is short because the web UI is waiting.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The same where it looks through mailboxes.
+/// The timeout for requests that make the other node search mailboxes.
 const SEARCHING: Duration = Duration::from_secs(20);
 
-/// The same fields under another name. What one side does not know has its default.
+/// Converts between two types with the same field names, by way of JSON. Missing fields get their
+/// default values.
 fn same<T: DeserializeOwned>(value: impl Serialize) -> Option<T> {
     serde_json::from_value(serde_json::to_value(value).ok()?).ok()
 }
 
 impl Cluster {
-    /// What happened here.
+    /// Searches this node's tracking log.
     pub(super) async fn own_messages(&self, search: &MessageSearch) -> Vec<MessageEvent> {
         let (Some(history), Some(search)) = (self.history.clone(), same::<Search>(search)) else {
             return Vec::new();
@@ -88,7 +90,8 @@ impl Cluster {
         same(self.history.as_ref()?.correct(&learning, id, is_spam).await?)
     }
 
-    /// Whichever node has judged a message learns from it. Where its sender came to several, one that could has the word.
+    /// Trains the spam filter on whichever node filtered the message. If the sender connected to
+    /// several nodes, a successful result takes precedence.
     pub(in crate::run) async fn correct(&self, id: String, is_spam: bool) -> Option<Correction> {
         let question = Question::Correct { id: id.clone(), is_spam };
         let (own, (others, _)) =
@@ -96,7 +99,8 @@ impl Cluster {
         own.into_iter().chain(others).min_by_key(|one| !one.problem.is_empty())
     }
 
-    /// Asks all others. Who does not answer is named.
+    /// Sends a request to all other nodes. Returns the combined results and the host names of the
+    /// nodes that did not respond.
     async fn ask_others<T: DeserializeOwned>(&self, question: &Question) -> (Vec<T>, Vec<String>) {
         let mut others = self.parts.directory.nodes();
         others.retain(|node| node.is_member() && node.id != self.parts.node);
@@ -120,7 +124,8 @@ impl Cluster {
         (all, silent)
     }
 
-    /// What happened on all nodes, the events of a message together, the newest message first.
+    /// Searches the tracking logs of all nodes. Events are grouped by message, with the newest
+    /// message first.
     pub(in crate::run) async fn messages(&self, search: MessageSearch) -> MessageList {
         let question = Question::Messages(search.clone());
         let (own, (mut all, silent)) =
@@ -165,7 +170,8 @@ pub(super) fn answer(value: &impl Serialize) -> Result<Bytes, String> {
     serde_json::to_vec(value).map(Bytes::from).map_err(|error| error.to_string())
 }
 
-/// The history that this node keeps; without it mail works all the same.
+/// Opens this node's tracking log. A failure is only logged, because mail flow does not depend on
+/// tracking.
 pub(in crate::run) fn open(folder: &std::path::Path) -> Option<History> {
     History::open(&folder.join("history"))
         .inspect_err(|error| {

@@ -1,4 +1,4 @@
-//! Moves of mailboxes: the node that leads the store that a mailbox leaves drives the move.
+//! Mailbox moves. The node that leads the source store drives the move.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,26 +17,26 @@ use uuid::Uuid;
 
 use super::{Cluster, seen::Said};
 
-/// How often the settings of moves are looked at.
+/// The interval at which the move settings are reloaded.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// How far a move is, as its driver knows.
+/// The progress of a move, as reported by the node that drives it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Progress {
-    /// Which.
+    /// The id of the move.
     pub(super) id: u128,
-    /// Messages copied.
+    /// The number of messages copied.
     pub(super) items_done: u64,
-    /// Messages in the mailbox; 0 while unknown.
+    /// The number of messages in the mailbox, or 0 if it is not known yet.
     pub(super) items: u64,
-    /// Bytes copied.
+    /// The number of bytes copied.
     pub(super) bytes_done: u64,
-    /// Bytes to copy; 0 while unknown.
+    /// The number of bytes to copy, or 0 if it is not known yet.
     pub(super) bytes: u64,
-    /// What it is doing, in one word.
+    /// The current phase, as one word.
     pub(super) phase: String,
-    /// Why it waits, in words.
+    /// The reason why the move is waiting.
     pub(super) problem: String,
 }
 
@@ -62,7 +62,7 @@ impl Moving {
     }
 }
 
-/// The directory's part in moves.
+/// Stores the state of mailbox moves in the directory.
 pub(in crate::run) struct Register(pub(in crate::run) Directory);
 
 fn standing(state: &Stored) -> Standing {
@@ -109,7 +109,7 @@ impl Ledger for Register {
             let change = Change::MoveState { id: id.0, state };
             let marked = directory.change(Actor::System("move of a mailbox".into()), change).await;
             match marked {
-                // what the state does not allow changes nothing
+                // An invalid state transition changes nothing, so the current state is returned.
                 Ok(()) | Err(ChangeError::Refused(ChangeRefusal::MoveStep { .. })) => {
                     Ok(Register(directory).standing(id))
                 }
@@ -145,21 +145,21 @@ impl Ledger for Register {
         let directory = self.0.clone();
         Box::pin(async move {
             let actor = Actor::System("a store was lost".into());
-            // the log has it in any case
+            // A failure is ignored, because the message has already been logged.
             let _ = directory.change(actor, Change::Audit(text)).await;
         })
     }
 }
 
 impl Cluster {
-    /// Moves that run or wait.
+    /// Returns the running and queued moves.
     pub(super) fn open_moves(&self, said: &Said) -> Vec<MoveView> {
         let mut all = self.move_views(said);
         all.retain(|view| view.ended.is_none());
         all
     }
 
-    /// All moves that are remembered: the open ones first.
+    /// Returns all recorded moves, unfinished ones first.
     pub(super) async fn all_moves(&self) -> Vec<MoveView> {
         let said = self.said().await;
         self.move_views(&said)
@@ -206,7 +206,7 @@ impl Cluster {
     }
 }
 
-/// Drives the moves of the stores that this node leads, until it is dropped.
+/// Drives the moves out of the stores that this node leads, until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let parts = &cluster.parts;
     let led = parts.stores.clone();
@@ -225,7 +225,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// Ends the moves of this node with the task that began them.
+/// Stops this node's moves when the task that started them ends.
 struct StopMoves(MoveRunner);
 
 impl Drop for StopMoves {

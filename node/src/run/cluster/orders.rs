@@ -1,4 +1,4 @@
-//! What an administrator orders: first what it means, then doing it.
+//! Plans and executes the cluster operations that administrators request.
 
 use posthouse_cluster::{GroupId, NodeId, placement};
 use posthouse_directory::{
@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::{Cluster, control::changed, recovery::until, seen::Seen, status::Question};
 
 impl Cluster {
-    /// What the order means as things are.
+    /// Returns the steps, warnings and objections of an operation in the current cluster state.
     pub(super) async fn plan(&self, order: &ClusterOrder) -> Result<ClusterPlan, ClusterError> {
         self.ask_all().await;
         let mut plan = ClusterPlan::default();
@@ -88,7 +88,7 @@ impl Cluster {
         Ok(plan)
     }
 
-    /// Does it. Its plan had no objection.
+    /// Executes an operation. The caller must have checked that its plan has no objections.
     pub(super) async fn carry_out(
         &self,
         actor: Actor,
@@ -146,7 +146,8 @@ impl Cluster {
         Ok(None)
     }
 
-    /// What queues a move of a mailbox; `None` if there is no such user.
+    /// Returns the directory change that queues a mailbox move, or `None` if the user does not
+    /// exist.
     pub(super) fn queued_move(&self, by: Actor, account: AccountId, to: StoreId) -> Option<Change> {
         let now = self.parts.env.clock.now();
         Some(Change::PutMove(MailboxMove {
@@ -161,7 +162,7 @@ impl Cluster {
         }))
     }
 
-    /// Lets another node lead a store, whoever leads it now.
+    /// Transfers the leadership of a store to `node`, regardless of which node leads it now.
     pub(super) async fn hand_over(&self, group: GroupId, node: u64) -> Result<(), ClusterError> {
         let local = self.parts.stores.store(group);
         if let Some(store) = local.filter(posthouse_store::Store::leads) {
@@ -188,7 +189,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Makes this node the only voter of a store that has lost its majority.
+    /// Makes this node the only voter of a store that has lost its quorum.
     pub(super) async fn promote_here(&self, group: GroupId) -> Result<String, String> {
         let gone = || "this node has no replica of the store".to_owned();
         let store = self.parts.stores.remove(group).ok_or_else(gone)?;
@@ -196,7 +197,7 @@ impl Cluster {
             self.parts.stores.add(store);
             return Err(format!("store {} has a majority: there is nothing to promote", group.0));
         }
-        // it is opened again as the directory says
+        // The reconciliation with the directory reopens the store.
         drop(store);
         let forced = self.node.force_members(group).await.map_err(|error| error.to_string())?;
         Ok(format!(
@@ -384,7 +385,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// What speaks against removing a node, and what the others do then.
+    /// Returns the objections to removing a node, and the steps that the other nodes would take
+    /// afterwards.
     async fn effects_of_loss(&self, node: u64) -> (Vec<String>, Vec<String>) {
         let view = self.world().await;
         let mut against = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();

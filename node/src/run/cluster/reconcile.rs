@@ -1,5 +1,5 @@
-//! What the leader of a store's group does: it brings the members of the group to those that the directory
-//! wants, one step at a time, and gives the leadership back to the home.
+//! Reconciles the membership of each store's Raft group with the directory. The group's leader
+//! applies one change at a time, and returns leadership to the store's home node.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -7,10 +7,9 @@ use posthouse_cluster::placement;
 
 use super::{Cluster, govern::take};
 
-/// How often it looks.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {

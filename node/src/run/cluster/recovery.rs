@@ -1,5 +1,6 @@
-//! Going on without nodes that are lost for good, when the majority of the directory or of stores went with them. One order: this
-//! node carries it out to its end, also after a restart, which the directory needs.
+//! Recovers from the permanent loss of nodes that cost the directory or some stores their quorum.
+//! This node carries out a single request to completion. The request is persisted, because
+//! recovering the directory requires a restart.
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
@@ -15,33 +16,33 @@ use super::{
 };
 use crate::cli::utc;
 
-/// Where the order lies until it is carried out.
+/// The file that holds the request until it is completed.
 const FILE: &str = "recovery.json";
-/// How often the next step is tried.
+/// The interval between attempts at the next step.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Why the directory is not forced.
+/// The reason for refusing to force a new membership on the directory.
 const OTHERS_GO_ON: &str = "another node still hears a leader of the directory: mend the lines between this node and the others instead";
 
-/// What an administrator has ordered.
+/// An administrator's request to recover the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Recovery {
-    /// Nodes that will never come back.
+    /// The nodes that are permanently lost.
     lost: BTreeSet<u64>,
-    /// Who said so.
+    /// The administrator who made the request.
     by: Actor,
 }
 
-/// How far it is.
+/// The state of a recovery.
 #[derive(Debug, Default)]
 pub(super) enum State {
-    /// Nothing is ordered.
+    /// No recovery is requested.
     #[default]
     Idle,
-    /// It is being carried out, and waits for this.
+    /// A recovery is in progress. The string describes what it is waiting for.
     Busy(Recovery, String),
 }
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {
@@ -64,7 +65,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 }
 
 impl Cluster {
-    /// What is to be done, and what it waited for. Nothing once this node is about to start anew.
+    /// Returns the pending request and what it last waited for. Returns `None` once this node is
+    /// about to restart.
     fn ordered(&self) -> Option<(Recovery, String)> {
         match &*self.recovery.lock() {
             State::Busy(order, waits) if !self.anew.is_cancelled() => {
@@ -78,7 +80,8 @@ impl Cluster {
         self.layout.links().join(FILE)
     }
 
-    /// Takes up what was ordered before the restart. Reads the disk: before anything is served.
+    /// Resumes a recovery that was requested before the last restart. This reads from disk and must
+    /// run before the node serves requests.
     pub(super) fn recall_recovery(&self) {
         let read = || -> anyhow::Result<State> {
             match std::fs::read(self.recovery_file()) {
@@ -95,7 +98,8 @@ impl Cluster {
         }
     }
 
-    /// What an order to go on without lost nodes waits for; empty if there is none.
+    /// Describes what the recovery is waiting for. Returns an empty string if no recovery is in
+    /// progress.
     pub(super) fn recovers(&self) -> String {
         match &*self.recovery.lock() {
             State::Idle => String::new(),
@@ -104,7 +108,7 @@ impl Cluster {
         }
     }
 
-    /// From now on this node does what [`Self::plan_recovery`] said.
+    /// Persists the request and starts the recovery that [`Self::plan_recovery`] described.
     pub(super) async fn begin_recovery(
         &self,
         by: Actor,
@@ -132,13 +136,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// One round. The answer says how it ended, the error what it waits for.
+    /// Runs one recovery step. `Ok` describes how the recovery ended, and `Err` describes what it
+    /// is waiting for.
     async fn go_on_without(&self, order: &Recovery) -> Result<String, String> {
         self.ask_all().await;
         let said = self.said().await;
         let mut lost = self.lost_members(&order.lost).into_iter();
         if let Some(back) = lost.find(|node| self.lives(node.id, &said)) {
-            // with all that it has: nothing may be thrown away any more
+            // The node has returned with all its data, so nothing may be discarded.
             return Ok(format!("{} answers again and is not given up", name(&back)));
         }
         if let Some(silent) = self.silent(&order.lost, &said).first() {
@@ -158,7 +163,8 @@ impl Cluster {
         for (store, seen) in self.stuck_stores(&said) {
             let id = store.id.0;
             waits = Err(format!("store {id} has no leader yet"));
-            // while a copy is being opened, which one has most is not known
+            // While a replica is still being opened, the most up-to-date replica cannot be
+            // determined.
             if !seen.can_elect(&gone)
                 && all_tell(&store, &said)
                 && let Some(best) = seen.best(|node| missing_bodies(id, node, &said))
@@ -170,7 +176,8 @@ impl Cluster {
         waits
     }
 
-    /// Makes this node the only one that votes on the directory, and lets it start anew with that. Returns what comes next.
+    /// Makes this node the only voter of the directory and triggers a restart. Returns what the
+    /// recovery waits for next.
     async fn direct_alone(&self, gone: &BTreeSet<u64>, said: &Said) -> String {
         let seen = Seen::of(GroupId::DOMAIN, said);
         if seen.leader.is_some() || seen.can_elect(gone) {
@@ -191,12 +198,13 @@ impl Cluster {
         }
     }
 
-    /// Whether this node or another one hears it: a broken line from here alone makes nobody lost.
+    /// Returns whether this node or any other node can reach `node`. One broken link does not mean
+    /// that a node is lost.
     fn lives(&self, node: u64, said: &Said) -> bool {
         self.is_reachable(node) || is_heard(node, said)
     }
 
-    /// Another node that has more of the directory than this one.
+    /// Returns another node whose directory log is more up to date than this node's.
     fn ahead(&self, seen: &Seen) -> Option<NodeId> {
         let here = seen.member(self.parts.node).and_then(|member| member.lag);
         if here == Some(0) {
@@ -205,13 +213,13 @@ impl Cluster {
         seen.members.iter().find(|member| member.lag == Some(0)).map(|member| member.node)
     }
 
-    /// These nodes, and those that were removed before.
+    /// Returns the lost nodes together with the nodes that were removed earlier.
     fn gone(&self, lost: &BTreeSet<u64>) -> BTreeSet<u64> {
         let removed = self.parts.directory.removed_nodes().into_iter().map(|node| node.id);
         removed.chain(lost.iter().copied()).collect()
     }
 
-    /// Members that are neither lost nor answer.
+    /// Returns the members that do not respond and were not declared lost.
     fn silent(&self, lost: &BTreeSet<u64>, said: &Said) -> Vec<NodeInfo> {
         let mut nodes = self.parts.directory.nodes();
         nodes.retain(|n| n.is_member() && !lost.contains(&n.id) && !said.contains_key(&n.id));
@@ -224,7 +232,7 @@ impl Cluster {
         nodes
     }
 
-    /// Stores that nobody leads and of which there is a copy.
+    /// Returns the stores that have replicas but no leader.
     fn stuck_stores(&self, said: &Said) -> Vec<(StoreInfo, Seen)> {
         let stores = self.parts.directory.stores().into_iter();
         let stores = stores.filter(|store| !store.replicas.is_empty());
@@ -235,7 +243,8 @@ impl Cluster {
         seen.filter(|(_, seen)| seen.leader.is_none()).collect()
     }
 
-    /// What it means to go on without these nodes: what is done, and what may be missing then.
+    /// Adds the steps of a recovery without the `lost` nodes to `plan`, with warnings about
+    /// possible data loss.
     pub(super) async fn plan_recovery(
         &self,
         lost: &BTreeSet<u64>,
@@ -326,20 +335,22 @@ impl Cluster {
 }
 
 impl Seen {
-    /// Whether most voters are left without these nodes: they choose a leader by themselves. While voters were being changed,
-    /// most of those before and most of those after.
+    /// Returns whether the remaining voters form a quorum and can elect a leader without
+    /// intervention. A joint configuration needs a quorum of both the old and the new voters.
     fn can_elect(&self, lost: &BTreeSet<u64>) -> bool {
         let voters: BTreeSet<u64> = self.numbers(true).into_iter().collect();
         let most_left = |set: &BTreeSet<u64>| set.difference(lost).count() > set.len() / 2;
         most_left(&voters) && self.changing.iter().all(most_left)
     }
 
-    /// Voters among these nodes: they may have accepted what nobody else has.
+    /// Returns the voters among the lost nodes. They may have accepted entries that no other node
+    /// has.
     fn lost_voters(&self, lost: &BTreeSet<u64>) -> BTreeSet<u64> {
         self.numbers(true).into_iter().filter(|node| lost.contains(node)).collect()
     }
 
-    /// Who has most of the log, and of those who misses the fewest bodies.
+    /// Returns the member with the most up-to-date log. Among several, prefers the one with the
+    /// fewest missing message bodies.
     fn best(&self, missing: impl Fn(NodeId) -> u64) -> Option<&MemberSeen> {
         let most = self.members.iter().filter(|member| member.lag == Some(0));
         most.min_by_key(|member| (missing(member.node), !member.voter, member.node))
@@ -350,19 +361,21 @@ fn missing_bodies(store: u64, node: NodeId, said: &Said) -> u64 {
     replica_of(store, node.0, said).map_or(u64::MAX, |replica| replica.missing_bodies)
 }
 
-/// Whether any node that answers hears this one.
+/// Returns whether any responding node can reach `node`.
 fn is_heard(node: u64, said: &Said) -> bool {
     let mut peers = said.values().flat_map(|status| &status.peers);
     peers.any(|peer| peer.node.0 == node && peer.reachable)
 }
 
-/// Whether any node that answers still hears a leader of the directory: two would go on separately.
+/// Returns whether any responding node is still in contact with a directory leader. Forcing a new
+/// membership would then cause a split brain.
 fn others_go_on(said: &Said) -> bool {
     let mut groups = said.values().flat_map(|status| &status.groups);
     groups.any(|group| group.id == GroupId::DOMAIN && group.quorum)
 }
 
-/// Whether every node that should have a copy of a store says where that ends.
+/// Returns whether every node that should have a replica of the store has reported the end of its
+/// log.
 fn all_tell(store: &StoreInfo, said: &Said) -> bool {
     let tells = |node: &u64| {
         let ends = said.get(node).into_iter().flat_map(|status| &status.ends);
@@ -384,7 +397,7 @@ fn numbers(nodes: &BTreeSet<u64>) -> String {
     }
 }
 
-/// Up to when a copy has everything.
+/// Describes the time up to which a replica has all changes.
 pub(super) fn until(member: Option<&MemberSeen>) -> String {
     match member.and_then(|member| member.last_change) {
         Some(at) => format!("until {}", utc(at.0)),
@@ -423,7 +436,7 @@ mod tests {
         });
         let changing = vec![BTreeSet::from([1, 2, 3]), BTreeSet::from([4])];
         let seen = Seen { members: members.collect(), changing, ..Seen::default() };
-        // three of four voters are left, and yet nobody can be elected
+        // In the second case, three of four voters remain, but no leader can be elected.
         for (lost, can) in [(vec![3], true), (vec![4], false), (vec![2, 3], false)] {
             assert_eq!(seen.can_elect(&lost.iter().copied().collect()), can, "without {lost:?}");
         }
@@ -431,7 +444,8 @@ mod tests {
 
     #[test]
     fn only_a_group_whose_majority_is_lost_is_forced_and_the_best_copy_goes_on() {
-        // voters, other members, lost, who has all of the log and how many bodies are missing there; who goes on
+        // The columns are: voters, learners, lost nodes, up-to-date nodes with their number of
+        // missing bodies, and the expected choice.
         for (voters, learners, lost, all, best) in [
             (&[1][..], &[2][..], &[1][..], &[(2, 0)][..], Some(2)),
             (&[1, 2, 3], &[], &[1], &[(2, 0), (3, 0)], None),

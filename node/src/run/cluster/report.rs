@@ -1,4 +1,5 @@
-//! What this node tells the directory of itself, when it starts and when that changes.
+//! Registers this node's addresses, key, version and level in the directory, at startup and
+//! whenever they change.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,12 +7,12 @@ use posthouse_directory::{Actor, Change, ChangeError, NodeInfo};
 
 use super::Cluster;
 
-/// How often it is looked whether the directory is right.
+/// The interval at which the directory entry is compared with the actual values.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Pause after the directory could not be changed.
+/// The delay after a failed directory change.
 const RETRY: Duration = Duration::from_secs(3);
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {

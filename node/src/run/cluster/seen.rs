@@ -1,5 +1,5 @@
-//! How a group stands: as its leader says where there is one, and where there is none, from what all members that answer say
-//! together.
+//! Derives the state of a Raft group from its leader's status or, without a leader, from the
+//! statuses of all responding members.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,28 +12,27 @@ use serde::{Deserialize, Serialize};
 
 use super::status::{NodeStatus, ReplicaStatus};
 
-/// A member that the leader has not heard for so long does not answer it.
+/// A member counts as unresponsive if the leader has not heard from it for this long.
 const HEARD: Duration = Duration::from_secs(3);
 
-/// What the nodes said, by number, this one included.
+/// The statuses of the nodes, including this one, by node id.
 pub(super) type Said = BTreeMap<u64, NodeStatus>;
 
-/// Where the log of a group ends on a node; told while the group has no majority.
+/// The end of a group's Raft log on one node. It is reported only while the group has no quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct End {
-    /// Which group.
     pub(super) group: GroupId,
-    /// Term of the last entry.
+    /// The term of the last entry.
     pub(super) term: u64,
-    /// Its index.
+    /// The index of the last entry.
     pub(super) index: u64,
-    /// When the last change in it was made, if that is known.
+    /// The time of the last change in the log, if it is known.
     pub(super) at: Option<Timestamp>,
 }
 
 impl End {
-    /// Where the log of a group ends on this node; `None` if the disk does not tell.
+    /// Reads the end of a group's log on this node. Returns `None` if the log cannot be read.
     pub(super) async fn of(group: &Group) -> Option<Self> {
         let id = group.status().id;
         let end = group.log_end().await.ok()?;
@@ -44,12 +43,14 @@ impl End {
         Some(Self { group: id, term: end.term, index: end.index, at })
     }
 
-    /// What is compared: who has the greater one has everything that a majority had and the other one has.
+    /// Returns the key by which logs are compared. The log with the greater key contains every
+    /// committed entry of the other.
     fn place(&self) -> (u64, u64) {
         (self.term, self.index)
     }
 
-    /// Entries that are missing here and are there. At least one where the other one has anything more.
+    /// Returns the number of entries by which this log lags behind `other`. The result is at least
+    /// 1 if `other` is more up to date.
     fn behind(&self, other: &Self) -> u64 {
         match self.place() < other.place() {
             true => other.index.saturating_sub(self.index).max(1),
@@ -58,34 +59,33 @@ impl End {
     }
 }
 
-/// A group as a whole.
+/// The state of a Raft group as a whole.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen {
-    /// Who leads it and reaches a majority.
+    /// The leader, if it has a quorum.
     pub(super) leader: Option<NodeId>,
-    /// Everybody in it.
     pub(super) members: Vec<MemberSeen>,
-    /// While its voters change and nobody leads: the sets of which each needs a majority.
+    /// The voter sets of a joint configuration, each of which needs a quorum. This is set only
+    /// while the group has no leader.
     pub(super) changing: Vec<BTreeSet<u64>>,
 }
 
-/// A member of a group.
+/// The state of one member of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MemberSeen {
-    /// Which node.
     pub(super) node: NodeId,
-    /// Whether it votes.
     pub(super) voter: bool,
-    /// Whether it answers the leader; without one, whether it answers this node.
+    /// Whether the member responds to the leader or, without a leader, to this node.
     pub(super) answers: bool,
-    /// Entries that others have and it has not: the leader, or without one whoever has most. `None`: it does not say.
+    /// The number of entries by which the member lags behind the leader or, without a leader,
+    /// behind the most up-to-date member. `None` if the member did not report its log.
     pub(super) lag: Option<u64>,
-    /// When the last change that it has was made; known only while nobody leads.
+    /// The time of the member's last change. This is known only while the group has no leader.
     pub(super) last_change: Option<Timestamp>,
 }
 
 impl Seen {
-    /// The group as all that was said shows it.
+    /// Derives the state of a group from the node statuses.
     pub(super) fn of(group: GroupId, said: &Said) -> Self {
         let leader = leader_of(group, said);
         match leader.filter(|status| status.quorum) {
@@ -132,7 +132,6 @@ impl Seen {
         })
     }
 
-    /// A member.
     pub(super) fn member(&self, node: u64) -> Option<&MemberSeen> {
         self.members.iter().find(|member| member.node.0 == node)
     }
@@ -155,21 +154,21 @@ impl Seen {
         })
     }
 
-    /// Numbers of those that vote, or of those that do not.
+    /// Returns the ids of the voters if `voter` is true, and those of the learners otherwise.
     pub(super) fn numbers(&self, voter: bool) -> Vec<u64> {
         let wanted = self.members.iter().filter(|member| member.voter == voter);
         wanted.map(|member| member.node.0).collect()
     }
 }
 
-/// The status of a group as its leader sees it.
+/// Returns the status of a group as its leader reports it.
 pub(super) fn leader_of(group: GroupId, said: &Said) -> Option<&GroupStatus> {
     let all = said.values().flat_map(|status| &status.groups);
     let led = all.filter(|status| status.id == group && !status.members.is_empty());
     led.max_by_key(|status| (status.quorum, status.term))
 }
 
-/// What a node says of its replica of a store.
+/// Returns the status that a node reports for its replica of a store.
 pub(super) fn replica_of(store: u64, node: u64, said: &Said) -> Option<&ReplicaStatus> {
     said.get(&node)?.replicas.iter().find(|replica| replica.store.0 == store)
 }
@@ -180,7 +179,7 @@ mod tests {
 
     const STORE: GroupId = GroupId(1);
 
-    /// A node without a leader whose log of the store ends there.
+    /// Returns the status of a node that has no leader and whose store log ends at this position.
     fn stuck(term: u64, index: u64) -> NodeStatus {
         let (voters, learners) = ([NodeId(1)].into(), [NodeId(2), NodeId(3)].into());
         let known = Members { voters, learners, ..Members::default() };
@@ -196,7 +195,7 @@ mod tests {
     fn without_a_leader_the_members_say_together_who_votes_and_who_has_most() {
         for (two, three, lags) in [
             ((4, 90), (4, 100), [None, Some(10), Some(0)]),
-            // the longer log is the older one
+            // The longer log has the older term.
             ((5, 90), (4, 100), [None, Some(0), Some(1)]),
             ((4, 90), (4, 90), [None, Some(0), Some(0)]),
         ] {

@@ -1,5 +1,5 @@
-//! Readings of external directories that an administrator asks for: they are done by the node that leads the domain
-//! group, whichever was asked.
+//! Forwards manual synchronisations of external directories to the leader of the domain group,
+//! regardless of which node received the request.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{Cluster, status::Question};
 
-/// How long the leader may take to read a source for another node.
+/// How long the leader may take to synchronise a source for another node.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(300);
 
-/// [`SourceReport`] on its way between nodes.
+/// The wire format of a [`SourceReport`] between nodes.
 #[derive(Debug, Serialize, Deserialize)]
 struct Report {
     changed: usize,
@@ -23,11 +23,10 @@ struct Report {
     notes: Vec<String>,
 }
 
-/// The sources of the cluster, for the API of this node.
+/// The cluster-wide implementation of `SourceControl` for this node's API.
 pub(in crate::run) struct ClusterSources {
-    /// This node's own readers.
+    /// This node's own synchronisers.
     pub(in crate::run) own: Arc<dyn SourceControl>,
-    /// The way to the others.
     pub(in crate::run) cluster: Arc<Cluster>,
 }
 
@@ -89,7 +88,7 @@ impl Cluster {
         Ok(SourceReport { changed, disabled, withheld, notes })
     }
 
-    /// Reads a source here for another node.
+    /// Synchronises a source on this node on behalf of another node.
     pub(super) async fn read_source(&self, id: SourceId, confirm: bool) -> Result<Vec<u8>, String> {
         let read = match confirm {
             true => self.sources.confirm_removals(id),

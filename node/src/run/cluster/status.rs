@@ -1,4 +1,5 @@
-//! What a node tells others of itself, and asking all of them again and again.
+//! The requests that nodes send to each other, the status that each node reports, and the polling
+//! of all nodes.
 
 use std::{
     sync::{Arc, Weak},
@@ -24,97 +25,90 @@ use super::{
     seen::{End, Said},
 };
 
-/// How often all others are asked.
+/// The interval at which the status of all other nodes is polled.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// How long an answer is waited for.
 pub(super) const PATIENCE: Duration = Duration::from_secs(2);
-/// After which an answer is too old to be believed.
+/// The age at which a cached status is ignored.
 pub(super) const FRESH: Duration = Duration::from_secs(5);
 
-/// A question to another node.
+/// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Question {
-    /// How are you?
+    /// Returns the node's status.
     Status,
-    /// Hand the leadership of a group to a node.
+    /// Transfers the leadership of a group.
     Transfer {
-        /// Which group.
         group: GroupId,
-        /// To whom.
+        /// The new leader.
         to: NodeId,
     },
-    /// Read a source now.
+    /// Synchronises a source now.
     ReadSource {
-        /// Which.
         id: SourceId,
-        /// Agree that more accounts than the threshold have left.
+        /// Confirms that more accounts than the removal threshold allows have left the directory.
         confirm: bool,
     },
-    /// Make the learner on this node the only voter of a store.
-    Promote {
-        /// Which.
-        group: GroupId,
-    },
-    /// Ask the directory's controllers; what, only `auth` knows.
+    /// Makes the learner on the receiving node the only voter of a store.
+    Promote { group: GroupId },
+    /// Forwards a request to the domain controllers. Only the `auth` crate interprets the payload.
     AskDomain(String),
-    /// Which sign-ons failed with you?
+    /// Returns the node's failed logins.
     Failures {
-        /// Only of this name or principal.
+        /// Restricts the result to this name or principal.
         name: Option<String>,
-        /// At most so many.
+        /// The maximum number of results.
         limit: usize,
     },
-    /// What became of messages with you?
+    /// Searches the node's message tracking log.
     Messages(MessageSearch),
-    /// How much mail did you have since that day?
+    /// Returns the node's mail statistics since the given day.
     MailCounts(u64),
-    /// What have other servers reported to you since then?
+    /// Returns the reports that other mail servers have sent to the node since the given time.
     MailReports(u64),
-    /// Learn from this message, if you have taken or refused it.
+    /// Trains the spam filter with a message, if the node accepted or rejected it.
     Correct {
-        /// Its id in the logs.
+        /// The id of the message in the logs.
         id: String,
-        /// That it is spam, or that it is none.
         is_spam: bool,
     },
-    /// What is in your log?
+    /// Searches the node's recent log lines.
     Log(posthouse_http::LogSearch),
 }
 
-/// The answer of a node about itself. What a node with another program does not tell is taken as nothing: one more line here
-/// must not hide all that it says while nodes are updated one after the other.
+/// The status that a node reports about itself. Fields that another release omits get their default
+/// values, so that a new field does not make the whole status unreadable during a rolling update.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct NodeStatus {
-    /// Version of its program.
+    /// The version of the server binary.
     pub(super) version: String,
-    /// Highest level that it knows.
+    /// The highest feature level that the node supports.
     pub(super) level: u32,
-    /// When it started.
+    /// The time at which the node started.
     pub(super) started: Timestamp,
-    /// Its clock.
+    /// The current time on the node's clock.
     pub(super) now: Timestamp,
-    /// Days until its certificate ends.
+    /// The number of days until the node's certificate expires.
     pub(super) certificate_days: i64,
-    /// Fingerprint of the authority that its certificate rests on.
+    /// The fingerprint of the CA that issued the node's certificate.
     pub(super) authority: String,
-    /// Fingerprints of the authorities that it trusts.
+    /// The fingerprints of the CAs that the node trusts.
     pub(super) trusts: Vec<String>,
-    /// Free bytes where its data is.
+    /// The free space on the data disk, in bytes.
     pub(super) disk_free: u64,
-    /// Size of that disk.
+    /// The size of the data disk, in bytes.
     pub(super) disk_total: u64,
-    /// Its groups.
+    /// The node's Raft groups.
     pub(super) groups: Vec<GroupStatus>,
-    /// Where the logs of those end that have no majority.
+    /// The log positions of the groups that have no quorum.
     pub(super) ends: Vec<End>,
-    /// Its replicas.
+    /// The node's store replicas.
     pub(super) replicas: Vec<ReplicaStatus>,
-    /// How it reaches others.
+    /// The state of the node's connections to other nodes.
     pub(super) peers: Vec<PeerState>,
-    /// Moves that it drives.
+    /// The mailbox moves that the node drives.
     pub(super) moves: Vec<Progress>,
-    /// What is wrong with its databases, in words. Older programs do not say it.
+    /// Descriptions of the node's database problems. Earlier releases omit this field.
     #[serde(default)]
     pub(super) damages: Vec<String>,
 }
@@ -127,21 +121,20 @@ impl NodeStatus {
     }
 }
 
-/// A replica of a store on a node.
+/// The status of one node's replica of a store.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct ReplicaStatus {
-    /// Which store.
     pub(super) store: GroupId,
-    /// Whether it has all bodies.
+    /// Whether the replica has all message bodies.
     pub(super) complete: bool,
-    /// Bodies that it has still to get.
+    /// The number of message bodies that the replica has yet to fetch.
     pub(super) missing_bodies: u64,
-    /// Mailboxes in it.
+    /// The number of mailboxes.
     pub(super) mailboxes: u64,
-    /// Bytes of items in it.
+    /// The total size of all items.
     pub(super) bytes: u64,
-    /// Messages that wait in its spool.
+    /// The number of messages in the spool.
     pub(super) spooled: u64,
 }
 
@@ -160,7 +153,6 @@ impl ReplicaStatus {
 }
 
 impl Cluster {
-    /// This node's own status.
     async fn own_status(&self) -> NodeStatus {
         let now = self.parts.env.clock.now();
         let (certificate_days, authority) = self.certificate_state(now);
@@ -200,7 +192,7 @@ impl Cluster {
         }
     }
 
-    /// What a node said of itself, if it did lately.
+    /// Returns the cached status of another node, if it is recent enough.
     pub(super) fn heard(&self, node: u64) -> Option<NodeStatus> {
         let now = self.parts.env.clock.monotonic();
         let heard = self.heard.lock();
@@ -208,7 +200,7 @@ impl Cluster {
         (now.saturating_sub(heard.at) < FRESH).then(|| heard.status.clone())
     }
 
-    /// What all nodes said lately, this one included.
+    /// Returns the recent statuses of all nodes, including this one.
     pub(super) async fn said(&self) -> Said {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let mut said: Said =
@@ -217,12 +209,11 @@ impl Cluster {
         said
     }
 
-    /// Asks another node.
+    /// Sends a request to another node, with the default timeout.
     pub(super) async fn ask(&self, node: u64, question: &Question) -> Result<Bytes, LinkError> {
         self.ask_within(node, question, PATIENCE).await
     }
 
-    /// Asks another node and waits so long for the answer.
     pub(super) async fn ask_within(
         &self,
         node: u64,
@@ -244,7 +235,7 @@ impl Cluster {
         }
     }
 
-    /// Asks all members now.
+    /// Refreshes the cached statuses of all other members now.
     pub(super) async fn ask_all(&self) {
         let others = self.parts.directory.nodes().into_iter();
         let others = others.filter(|node| node.is_member() && node.id != self.parts.node);
@@ -252,7 +243,7 @@ impl Cluster {
     }
 }
 
-/// Asks all others, again and again.
+/// Polls the status of all other members until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     loop {
         cluster.ask_all().await;
@@ -269,7 +260,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// Answers the questions of other nodes.
+/// Handles requests from other nodes.
 pub(super) struct Answerer(pub(super) Weak<Cluster>);
 
 impl Handler for Answerer {
@@ -351,7 +342,7 @@ mod tests {
         }
     }
 
-    /// The paths of all fields, those of structures in lists too.
+    /// Collects the JSON pointers of all fields, including those of objects in arrays.
     fn fields(value: &Value, path: &str, all: &mut Vec<String>) {
         match value {
             Value::Object(fields_of) => {
@@ -375,7 +366,7 @@ mod tests {
         let mut all = Vec::new();
         fields(&whole, "", &mut all);
         assert!(all.iter().any(|path| path == "/groups/0/members/0/voter"), "{all:?}");
-        // a span of time is one value, written as two
+        // A `Duration` is one value that is serialised as two fields.
         all.retain(|path| !path.ends_with("/secs") && !path.ends_with("/nanos"));
         for path in all {
             let mut older = whole.clone();

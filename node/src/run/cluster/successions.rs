@@ -1,8 +1,10 @@
-//! Users who are being removed: somebody else gets the mailbox, then the account goes. A kept mailbox is given away likewise.
+//! Transfers the mailbox of a user who is being removed to another user, and then deletes the
+//! account. Retained mailboxes are transferred in the same way.
 //!
-//! Where the two mailboxes are in different stores, the one that goes moves to the other's store first, as every mailbox moves. Within one
-//! store it is handed over in portions. Both may stop anywhere, and be carried on by any node: what is left to do is what the mailbox still
-//! has.
+//! If the two mailboxes are in different stores, an ordinary mailbox move first brings the source
+//! mailbox to the target's store. Within one store, the contents are transferred in batches. Both
+//! phases can be interrupted at any point and resumed by any node, because the remaining work is
+//! whatever the source mailbox still contains.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,16 +19,16 @@ use tokio::sync::broadcast::error::RecvError;
 
 use super::Cluster;
 
-/// Pause between looks at what does not go on by itself.
+/// The interval at which stalled transfers are retried.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// A move that failed is begun anew after so many milliseconds.
+/// The delay before a failed mailbox move is queued again.
 const AGAIN: u64 = 60_000;
 
 fn actor() -> Actor {
     Actor::System("removal of a user".into())
 }
 
-/// Runs until it is dropped. Only the leader of the domain group does anything.
+/// Runs until the future is dropped. Only the leader of the domain group performs transfers.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let directory = &cluster.parts.directory;
     let mut updates = directory.updates();
@@ -43,7 +45,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// Returns when somebody is to be removed, or a mailbox has moved.
+/// Waits until a transfer or a mailbox move changes.
 async fn news(updates: &mut tokio::sync::broadcast::Receiver<Update>) {
     loop {
         match updates.recv().await {
@@ -61,7 +63,8 @@ impl Cluster {
         let account = self.parts.directory.account(id);
         let kept = || self.parts.directory.kept_mailbox(id).map(|kept| kept.shown(id));
         let Some(name) = account.as_ref().map(|one| one.name.clone()).or_else(kept) else {
-            // the mailbox was erased just as this was noted; the next look tries again
+            // The mailbox was erased just as the transfer was recorded. If this cleanup fails, the
+            // next pass retries it.
             let key = id.0.as_bytes().to_vec();
             let gone = Change::PutDocument { space: Space::Succession, key, value: None };
             let _ = self.parts.directory.change(actor(), gone).await;
@@ -80,7 +83,7 @@ impl Cluster {
             tracing::warn!(target: "warning", user = name, "the mailbox of a removed user is not handed over: {problem}");
         }
         let told = Succession { problem, ..succession };
-        // not for an account that is gone
+        // The precondition prevents recording the problem for an account that has been deleted.
         let same =
             account.map(|account| Change::Unchanged { account: id, changed: account.changed });
         let change = Change::All(same.into_iter().chain([told.set(id)]).collect());
@@ -89,7 +92,7 @@ impl Cluster {
         }
     }
 
-    /// Does what can be done now. An error says what stands against it, in words.
+    /// Advances the transfer as far as currently possible. The error describes what blocks it.
     async fn hand_mailbox_over(
         &self,
         account: AccountId,
@@ -105,7 +108,7 @@ impl Cluster {
             return self.bring_to(account, succession.to, home).await;
         }
         let (mailbox, to) = (MailboxId(account.0), MailboxId(succession.to.0));
-        // an administrator may name somebody else meanwhile
+        // An administrator may choose a different target in the meantime.
         while directory.succession(account).as_ref() == Some(succession) {
             check_not_held(directory, account, name).map_err(|error| error.to_string())?;
             let request = Request::HandOver { mailbox, to, under: succession.folder.clone() };
@@ -115,12 +118,12 @@ impl Cluster {
                     self.pass_shares_on(account, succession.to).await?;
                     return self.remove_account(account).await;
                 }
-                // the answer to the last portion was lost
+                // The response to the last batch was lost.
                 Ok(Response::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
                     self.pass_shares_on(account, succession.to).await?;
                     return self.remove_account(account).await;
                 }
-                // one of the two is on its way to another store
+                // One of the two mailboxes is moving to another store.
                 Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
                 Ok(Response::Refused(refusal)) => return Err(refusal.to_string()),
                 Ok(_) => return Err("the store gave a wrong answer".into()),
@@ -130,7 +133,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Who saw a calendar of the one who leaves sees it with the heir.
+    /// Recreates the calendar shares of the removed user on the corresponding calendars of the
+    /// transfer target.
     async fn pass_shares_on(&self, from: AccountId, heir: AccountId) -> Result<(), String> {
         let shares = self.parts.directory.shares_of(from);
         if shares.is_empty() {
@@ -165,7 +169,8 @@ impl Cluster {
         }
     }
 
-    /// Lets the mailbox move to the store of the heir, unless one of the two is moving already.
+    /// Queues a move of the mailbox to the store of the transfer target, unless one of the two
+    /// mailboxes is already moving.
     async fn bring_to(
         &self,
         account: AccountId,
@@ -185,7 +190,7 @@ impl Cluster {
         {
             return Err(format!("it does not come to the store of its new owner: {why}"));
         }
-        // gone meanwhile: then there is nothing to bring
+        // If the account has been deleted in the meantime, there is nothing to move.
         let Some(queued) = self.queued_move(actor(), account, to) else { return Ok(()) };
         directory.change(actor(), queued).await.map_err(|error| error.to_string())
     }

@@ -1,6 +1,7 @@
-//! Updates of appliances: an update lies on one node, the others fetch it there, and they are started with it one after
-//! the other. The node that has it leads the round and is the last; what it has done lies in its data folder, so that the round
-//! goes on after its own start.
+//! Rolling updates of appliances. The update file is staged on one node, and the other nodes fetch
+//! it from there and restart with it one at a time. The node that has the file coordinates the
+//! rollout and is updated last. It persists the progress in its data directory, so that the rollout
+//! continues after its own restart.
 
 mod control;
 mod host;
@@ -31,31 +32,31 @@ use self::{
 use super::{Cluster, on_disk};
 use crate::run::services::Ended;
 
-/// How often the node whose turn it is is looked at.
+/// The interval at which the node that is being updated is polled.
 const LOOK: Duration = Duration::from_secs(2);
-/// Pieces on their way to the machine.
+/// The number of chunks that are buffered on the way to the appliance host.
 const PIECES: usize = 4;
 
-/// This node's part in updates.
+/// This node's role in rolling updates.
 pub(in crate::run) struct Updates {
     cluster: Arc<Cluster>,
     host: Host,
     folder: PathBuf,
     state: Mutex<State>,
-    /// This value, for work that goes on in the background.
+    /// A reference to this value for background tasks.
     own: Weak<Self>,
 }
 
 struct State {
     offer: Offer,
-    /// Whether a part is being written to the disk.
+    /// Whether an upload or a download is being written to disk.
     receiving: bool,
     work: Option<Work>,
     round: Option<Round>,
 }
 
 impl Updates {
-    /// Reads what is left from before the start.
+    /// Loads the state that was saved before the last restart.
     pub(in crate::run) fn new(cluster: Arc<Cluster>) -> Arc<Self> {
         let folder = cluster.layout.data.join("update");
         let bytes = std::fs::read(folder.join("round.json")).unwrap_or_default();
@@ -72,7 +73,8 @@ impl Updates {
         })
     }
 
-    /// Answers other nodes, and leads a round where there is one; ends with `stop`.
+    /// Starts handling requests from other nodes and coordinating any rollout, until `stop` is
+    /// cancelled.
     pub(in crate::run) fn start(
         self: &Arc<Self>,
         tasks: &mut JoinSet<Ended>,
@@ -86,7 +88,7 @@ impl Updates {
         });
     }
 
-    /// Leads the round, step by step.
+    /// Drives the rollout, one step at a time.
     async fn lead(&self) {
         let clock = self.cluster.parts.env.clock.clone();
         let mut begun = (None, clock.monotonic());
@@ -111,11 +113,12 @@ impl Updates {
         next(round.step, &round.shown.version, said.as_ref().map_err(Clone::clone), calm, waited)
     }
 
-    /// Does what comes next. What is kept comes first: after a crash it is looked at anew.
+    /// Performs the next action. The new state is persisted first, so that the node is evaluated
+    /// again after a crash.
     async fn go_on(&self, round: &Round, node: u64, next: Next) -> anyhow::Result<()> {
         let kept = {
             let mut state = self.state.lock();
-            // an administrator has stopped it meanwhile
+            // An administrator has stopped the rollout in the meantime.
             let Some(present) = state.round.as_mut().filter(|present| present.turn().is_some())
             else {
                 return Ok(());
@@ -131,7 +134,7 @@ impl Updates {
             Next::Start => Question::Start { version: round.shown.version.clone() },
             Next::Wait(_) | Next::Good | Next::Stop(_) => return Ok(()),
         };
-        // whether it was heard, the next look tells
+        // The next poll shows whether the node received the request.
         self.ask_any::<()>(node, &question).await.map_err(anyhow::Error::msg)
     }
 
@@ -144,8 +147,10 @@ impl Updates {
         .await
     }
 
-    /// Whether a node can be missed for a while: all answer, all groups have majorities, all replicas but its own are whole. Its
-    /// own may wait for the update: an older program takes no copy from a newer one.
+    /// Checks that the cluster can tolerate the downtime of a node: all nodes are healthy, all
+    /// groups have a quorum, and all replicas on other nodes are complete. The node's own replicas
+    /// may be waiting for the update, because an older release does not accept a snapshot from a
+    /// newer one.
     async fn calm(&self, missed: u64) -> Result<(), String> {
         let view = self.cluster.view().await;
         let silent = view.nodes.iter().find(|node| {
@@ -168,7 +173,8 @@ impl Updates {
     }
 
     async fn own_state(&self) -> NodeSaid {
-        // in this order: what is written and no more work is known as written
+        // The install state is read before the releases, so that a finished installation is always
+        // reported as written.
         let (work, round) = {
             let state = self.state.lock();
             (state.work.clone(), state.round.as_ref().map(|round| round.shown.clone()))
@@ -181,7 +187,7 @@ impl Updates {
         NodeSaid { releases: releases.ok(), program, work, round }
     }
 
-    /// Begins to write the update that lies on a node, perhaps this one.
+    /// Starts installing the update that is staged on node `from`, which may be this node.
     fn write(&self, from: u64, size: u64) -> Result<(), String> {
         let own = self.own.upgrade().ok_or("the node is stopping")?;
         let mut state = self.state.lock();
@@ -210,7 +216,7 @@ impl Updates {
             self.state.lock().work = Some(Work { text, failed: false });
         };
         let written = self.host.version(door::Question::Install, Some(receiver), tell).await;
-        // an update that was cut off has its cause there
+        // If the update was truncated, the transfer error is the cause.
         match (written, feeding.await?) {
             (Ok(_), _) => Ok(()),
             (Err(_), Err(cause)) => Err(anyhow::Error::msg(cause)),
@@ -229,7 +235,7 @@ impl Updates {
                 return Err("the update is shorter than it should be".to_owned());
             }
             offset += piece.len() as u64;
-            // the machine has had enough, and says why
+            // The host has stopped reading and reports the reason itself.
             if pieces.send(piece).await.is_err() {
                 return Ok(());
             }
@@ -243,7 +249,7 @@ impl Updates {
         piece.map(Bytes::from).map_err(|error| format!("{error:#}"))
     }
 
-    /// The round that this node leads.
+    /// Returns the running rollout that this node coordinates, if there is one.
     fn leads(&self) -> Option<UpdateRound> {
         let state = self.state.lock();
         let round = state.round.as_ref().map(|round| round.shown.clone());

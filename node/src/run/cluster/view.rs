@@ -1,4 +1,4 @@
-//! The cluster as the API shows it: what the directory says, with what the nodes said of themselves.
+//! Builds the cluster status for the API from the directory and the node statuses.
 
 use posthouse_cluster::{
     GroupId, NodeId,
@@ -18,9 +18,9 @@ use super::{
     status::NodeStatus,
 };
 
-/// Clock differences that deserve a warning, in milliseconds.
+/// The clock skew above which a warning is shown.
 const CLOCK_WARNING: i64 = 2_000;
-/// Days before its end at which a node's certificate deserves a warning.
+/// The remaining validity of a node's certificate at which a warning is shown.
 const CERTIFICATE_WARNING: i64 = 5;
 
 impl Cluster {
@@ -149,7 +149,7 @@ impl Cluster {
                 .iter()
                 .map(|node| replica_view(info.id.0, *node, &seen, said))
                 .collect(),
-            // of a store that does not answer the directory knows
+            // The directory knows the number of mailboxes even if the store does not respond.
             mailboxes: main.map_or_else(
                 || self.parts.directory.mailboxes(info.id),
                 |replica| replica.mailboxes,
@@ -161,7 +161,7 @@ impl Cluster {
     }
 
     fn planned(&self, said: &Said) -> Vec<PlannedAction> {
-        // they are the leader's: others compute the same from what they know
+        // Only the cluster controller has planned actions. The list is empty on other nodes.
         let _ = said;
         let planned = self.planned.lock();
         let action = |(action, reason): &(String, String)| PlannedAction {
@@ -224,7 +224,7 @@ fn replica_view(store: u64, node: u64, seen: &Seen, said: &Said) -> ClusterRepli
     }
 }
 
-/// What needs attention, the gravest first.
+/// Returns the warnings for the administrator, most severe first.
 fn warnings(status: &ClusterStatus) -> Vec<String> {
     let mut all = Vec::new();
     if !status.recovery.is_empty() {
@@ -275,7 +275,7 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
     all
 }
 
-/// The warning about an unfinished membership change of `group`.
+/// Returns the warning about an unfinished membership change of `group`.
 fn unfinished_change(group: &str, change: &MembershipChange) -> String {
     let MembershipChange { old_voters, new_voters } = change;
     format!(
@@ -284,7 +284,8 @@ fn unfinished_change(group: &str, change: &MembershipChange) -> String {
     )
 }
 
-/// What is to be said of a store with mailboxes that a cut line between sites would stop.
+/// Returns a warning if a store with mailboxes would lose its quorum in its home site when the link
+/// between sites fails.
 fn votes_elsewhere(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
     let site = |id: u64| {
         status.nodes.iter().find(|node| node.id == id).map_or("", |node| node.site.as_str())
@@ -331,7 +332,8 @@ mod tests {
     fn a_store_that_a_cut_line_would_stop_deserves_a_warning() {
         let node =
             |(id, site): (u64, &str)| ClusterNode { id, site: site.into(), ..Default::default() };
-        // sites of the nodes from 1 on, home, voters, mailboxes
+        // The columns are: the site of each node starting at node 1, home node, voters, number of
+        // mailboxes, and whether a warning is expected.
         for (sites, home, voters, mailboxes, warned) in [
             (["a", "a", "b"], 3, &[1, 2, 3][..], 4, true),
             (["a", "a", "b"], 3, &[1, 2, 3], 0, false),

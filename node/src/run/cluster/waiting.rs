@@ -1,5 +1,5 @@
-//! Nodes that wait until an administrator lets them in, where the setting `cluster.confirm_joins` asks for that: somebody who
-//! got hold of a code gets nowhere with it alone.
+//! Holds joining nodes until an administrator approves them, if the setting `cluster.confirm_joins`
+//! is enabled. A stolen invite code alone is then not enough to join.
 
 use std::net::SocketAddr;
 
@@ -15,23 +15,25 @@ use uuid::Uuid;
 
 use super::{Cluster, control::changed};
 
-/// Where the directory remembers who waits, by the number of the invite, for as long as that is good.
+/// The ephemeral space in the directory that holds the pending node of each invite, until the
+/// invite expires.
 const SPACE: &str = "joining";
-/// Bytes of the hash of a key that people compare.
+/// The number of bytes of the key hash that administrators compare.
 const SHOWN: usize = 16;
 
-/// The first node that knocked with an invite.
+/// The first node that sent a join request with an invite.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Claim {
     host: String,
-    /// From where it knocked.
+    /// The source IP address of the join request.
     from: String,
     fingerprint: String,
     since: Timestamp,
     let_in: bool,
 }
 
-/// What people compare: the beginning of the hash of a node's key, in groups of four.
+/// Formats the fingerprint that administrators compare: the start of the node's key hash, in groups
+/// of four hex digits.
 fn fingerprint(public_key: &[u8]) -> String {
     let hash = public_key_hash(public_key);
     let pairs: Vec<String> = hash[..SHOWN].iter().map(|byte| format!("{byte:02x}")).collect();
@@ -44,14 +46,15 @@ impl Cluster {
         serde_json::from_slice(&text).ok()
     }
 
-    /// Who waits with an invite.
+    /// Returns the node that is waiting for approval with this invite.
     pub(super) fn waiting(&self, invite: &InviteId) -> Option<WaitingNode> {
         let claim = self.claim(invite).filter(|claim| !claim.let_in)?;
         let Claim { host, from, fingerprint, since, .. } = claim;
         Some(WaitingNode { host, from, fingerprint, since: since.0 })
     }
 
-    /// Whether a node that proved the secret of an invite may join now. The first one that asks is shown to administrators.
+    /// Checks whether a node that has proved the invite secret may join now. The first node that
+    /// uses the invite is recorded for administrators to approve.
     pub(super) async fn may_enter(
         &self,
         invite: &InviteId,
@@ -62,7 +65,8 @@ impl Cluster {
         let invites = directory.invites();
         let open = invites.iter().find(|known| known.id == *invite && known.is_open());
         let asks = directory.setting(key::CLUSTER_CONFIRM_JOINS).is_some_and(|set| set == "true");
-        // what became of an invite is told, and who used it may come again
+        // An invite that is not open passes here, so that the join reports its state and the node
+        // that used it can retry.
         let Some(open) = open.filter(|_| asks) else { return Ok(()) };
         let now = self.parts.env.clock.now();
         if open.expires <= now {
@@ -85,7 +89,7 @@ impl Cluster {
                         tracing::info!(target: "security", host = request.host, %from, "a node waits to be let in");
                         claim
                     }
-                    // another one was faster; the next time it is known which
+                    // Another node claimed the invite first. The next attempt finds out which one.
                     Err(ChangeError::Refused(ChangeRefusal::Exists)) => {
                         return Err(JoinRefusal::NotNow("another node knocks, too".into()));
                     }
@@ -117,7 +121,8 @@ impl Cluster {
         self.parts.directory.change(actor, change).await
     }
 
-    /// Lets in the node that waits with an invite, if it is the one that the administrator has seen.
+    /// Approves the node that is waiting with an invite, provided that it has the fingerprint that
+    /// the administrator saw.
     pub(super) async fn let_in(
         &self,
         actor: Actor,

@@ -1,4 +1,5 @@
-//! Finds the messages in a request, and asks the rules about each: whoever hands mail to [`crate::Stores`] cannot forget the archive.
+//! Finds the messages in a request and applies the archive rules to each, so that no caller of
+//! [`crate::Stores`] can bypass the archive.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -10,71 +11,65 @@ use crate::{
     Request, SubmissionChange,
 };
 
-/// Where a recipient leads.
+/// A destination to which a recipient address resolves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reached {
-    /// Into a mailbox.
     Mailbox(MailboxId),
-    /// To another address.
     Address(String),
 }
 
-/// A recipient of an envelope.
+/// An envelope recipient with its destinations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addressed {
-    /// As it was given.
+    /// The address as the sender gave it.
     pub address: String,
-    /// Where it leads; empty: nobody has looked yet.
+    /// The destinations, or an empty list if the address has not been resolved yet.
     pub reached: Vec<Reached>,
 }
 
-/// What is known of a message where it is accepted, and does not stand in a request.
+/// Facts about a message that are known where it is accepted but are not part of the request.
 #[derive(Clone, Debug, Default)]
 pub struct Provenance {
-    /// From where it came; `None`: this program has made it.
+    /// The client's IP address, or `None` if the server generated the message.
     pub client: Option<IpAddr>,
-    /// The account that sends it, then who is signed on if that is somebody else.
+    /// The sending account, followed by the authenticated user if that is a different account.
     pub signed_on: Vec<MailboxId>,
-    /// All recipients.
+    /// All envelope recipients.
     pub recipients: Vec<Addressed>,
 }
 
 /// A message that is about to be accepted.
 #[derive(Clone, Copy, Debug)]
 pub struct Arriving<'a> {
-    /// Its id.
     pub delivery: DeliveryId,
-    /// MAIL FROM.
+    /// The MAIL FROM address.
     pub sender: &'a str,
-    /// The rest of its envelope.
     pub provenance: &'a Provenance,
-    /// The message.
     pub message: &'a [u8],
 }
 
-/// A message of a request that goes into the archive.
+/// Selects one message of a request for archiving.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Filing {
-    /// Which of its messages, from 0.
+    /// The zero-based index of the message within the request.
     pub message: u32,
-    /// Its envelope.
     pub entry: Entry,
 }
 
-/// What the messages of somebody's requests are.
+/// The origin of the messages in a caller's requests.
 #[derive(Clone, Default)]
 pub(crate) enum Intake {
-    /// New ones that this program has made.
+    /// New messages that the server generated.
     #[default]
     Own,
-    /// New ones.
+    /// New messages with the given provenance.
     From(Arc<Provenance>),
-    /// They were accepted before.
+    /// Messages that were accepted earlier and are not archived again.
     PassedOn,
 }
 
 impl Intake {
-    /// What is to be archived with a call.
+    /// Returns the messages of a call that must be archived.
     pub(crate) fn filings(&self, call: &Call, locate: &dyn Locate) -> Vec<Filing> {
         let mut filings = Vec::new();
         let mut ask = |(at, delivery, sender, message): (usize, DeliveryId, &str, &[u8]),
@@ -93,7 +88,7 @@ impl Intake {
             let entry = locate.entry(&Arriving { delivery, sender, provenance, message });
             filings.extend(entry.map(|entry| Filing { message: at as u32, entry }));
         };
-        // for what has no id of its own
+        // A message without its own delivery id uses the request id.
         let by_request = DeliveryId(call.id.0);
         match &call.request {
             Request::Deliver { envelope, local, relay, message } => {
@@ -125,7 +120,7 @@ impl Intake {
                     change @ (ObjectChange::Put { mail, .. } | ObjectChange::Remove { mail, .. }),
                 ..
             } => {
-                // the object is the first message
+                // The object occupies the first message slot.
                 let first = usize::from(matches!(change, ObjectChange::Put { .. }));
                 for (one, at) in mail.iter().zip(first..) {
                     let about =
@@ -150,7 +145,7 @@ fn provenance(
     });
     let relay = relay.iter().map(|to| Addressed { address: to.address.clone(), reached: vec![] });
     let recipients = local.chain(relay).collect();
-    // an invitation is of whoever changes the event
+    // An invitation is attributed to the user who changes the event.
     let by = matches!(request, Request::ChangeObjects { .. }).then(Actor::present);
     match by.and_then(|by| Some((by.account?, by.address.parse().ok()))) {
         Some((account, client)) => Provenance { client, signed_on: vec![account], recipients },

@@ -1,4 +1,5 @@
-//! What the archive says of a message. Hashes are made of the encoding: no field here ever changes, and new variants come last.
+//! The archive's record of a message. Hashes are computed over the encoding, so fields must never
+//! change and new variants must be added last.
 
 use std::net::IpAddr;
 
@@ -8,64 +9,63 @@ use uuid::Uuid;
 
 use crate::{BodyHash, DeliveryId, Uid};
 
-/// Makes a message of a record, and one in which full text finds nothing to read.
+/// A header that makes a record a valid message with no content for the full-text index.
 const HEAD: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
 
-/// Which way mail goes.
+/// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
-    /// From outside to an address here.
+    /// From an external sender to a local recipient.
     In,
-    /// From here to outside.
+    /// From a local sender to an external recipient.
     Out,
-    /// From here to here.
+    /// From a local sender to a local recipient.
     Internal,
-    /// From somebody who is not signed on to outside.
+    /// From an unauthenticated sender to an external recipient.
     Relayed,
 }
 
-/// An address, and whose it was.
+/// An address and the account that owned it at the time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Party {
-    /// The address.
     pub address: String,
-    /// The account, if it is one here.
+    /// The account, if the address is local.
     pub account: Option<Uuid>,
 }
 
-/// A recipient of the envelope.
+/// An envelope recipient.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recipient {
-    /// As it was given.
+    /// The address as the sender gave it.
     pub address: String,
-    /// Whom it led to.
+    /// The parties to which the address resolved.
     pub reached: Vec<Party>,
 }
 
-/// The envelope of a message.
+/// The envelope of an archived message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Its id in the history of messages.
+    /// The id of the message in message tracking.
     pub delivery: DeliveryId,
-    /// Why it is archived: for which domains, as mail of which direction.
+    /// The domains and directions for which the message is archived.
     pub ways: Vec<(Option<Uuid>, Direction)>,
-    /// MAIL FROM; empty for the null sender.
+    /// The MAIL FROM address, which is empty for the null sender.
     pub sender: Party,
-    /// All of them, hidden ones too.
+    /// All recipients, including Bcc recipients.
     pub recipients: Vec<Recipient>,
-    /// The account that has sent it, then who was signed on if that is somebody else.
+    /// The sending account, followed by the authenticated user if that is a different account.
     pub signed_on: Vec<Party>,
-    /// From where it came; `None`: this program has made it.
+    /// The client's IP address, or `None` if the server generated the message.
     pub client: Option<IpAddr>,
-    /// The address in From.
+    /// The address in the From header.
     pub author: String,
-    /// The beginning of its subject.
+    /// The subject, truncated.
     pub subject: String,
 }
 
 impl Entry {
-    /// Everybody who stands for its sending.
+    /// Returns the authenticated users, the envelope sender and the author.
     fn senders(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
         let parties = self.signed_on.iter().chain([&self.sender]);
         parties.map(|one| (one.address.as_str(), one.account)).chain([(self.author.as_str(), None)])
@@ -78,89 +78,86 @@ impl Entry {
         })
     }
 
-    /// Addresses and accounts of all whom it concerns.
+    /// Returns the addresses and accounts of all senders and recipients.
     pub fn people(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
         self.senders().chain(self.receivers())
     }
 }
 
-/// Records that followed each other and were erased.
+/// A run of consecutive records that were erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
-    /// What the first one named.
+    /// The predecessor hash in the first erased record.
     pub previous: BodyHash,
-    /// The hash of the last one.
+    /// The hash of the last erased record.
     pub link: BodyHash,
-    /// How many.
+    /// The number of erased records.
     pub count: u32,
 }
 
-/// What a record is about.
+/// The event that an archive record documents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Recorded {
     /// A message was accepted.
     Mail {
-        /// Its hash.
         body: BodyHash,
-        /// Its size in bytes.
+        /// The size of the message in bytes.
         size: u32,
-        /// Its envelope.
         entry: Box<Entry>,
     },
-    /// Messages were erased with their records. This one never is.
+    /// Messages were erased with their records. This record is never erased.
     Erased(Vec<Gap>),
-    /// Its hash is noted elsewhere, and stands for all before it. It is never erased either.
+    /// A seal, whose hash is recorded elsewhere and covers all earlier records. This record is
+    /// never erased.
     Sealed,
 }
 
-/// A link of a volume's chain.
+/// One record in the hash chain of a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// The hash of the record before it.
+    /// The hash of the previous record.
     pub previous: BodyHash,
-    /// Its number in the volume.
+    /// The record number within the volume.
     pub number: Uid,
-    /// When it was made.
+    /// The time at which the record was created.
     pub at: Timestamp,
-    /// What happened.
     pub what: Recorded,
 }
 
 impl Record {
-    /// As it is stored and hashed.
+    /// Encodes the record in the form that is stored and hashed.
     pub fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
         postcard::to_extend(self, HEAD.to_vec())
     }
 
-    /// `None` if it is none.
+    /// Decodes a record, or returns `None` if the bytes are not a record.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes.strip_prefix(HEAD)?).ok()
     }
 }
 
-/// Which messages are looked for. Texts are in lower case, and parts are enough; empty ones match all.
+/// Criteria for an archive search. Strings are in lower case and match as substrings. An empty
+/// string matches every message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sought {
-    /// From this time on.
+    /// The earliest time, inclusive.
     pub since: Option<Timestamp>,
-    /// Before this time.
+    /// The latest time, exclusive.
     pub before: Option<Timestamp>,
-    /// In the envelope, in From, or signed on.
+    /// Matches the envelope sender, the From address or the authenticated user.
     pub sender: String,
-    /// As given, or reached.
+    /// Matches a recipient as given or as resolved.
     pub recipient: String,
-    /// One or the other.
+    /// Matches a sender or a recipient.
     pub person: String,
-    /// In the subject.
     pub subject: String,
-    /// Only of this direction.
     pub direction: Option<Direction>,
-    /// Only what is archived for one of these.
+    /// Restricts the search to messages archived for one of these domains.
     pub domains: Option<Vec<Uuid>>,
 }
 
 impl Sought {
-    /// Whether a record is of such a message.
+    /// Returns whether the record describes a matching message.
     pub fn matches(&self, record: &Record) -> bool {
         fn has<'a>(part: &str, mut all: impl Iterator<Item = (&'a str, Option<Uuid>)>) -> bool {
             part.is_empty() || all.any(|(text, _)| text.to_lowercase().contains(part))

@@ -1,33 +1,33 @@
-//! Verifying all bodies, and giving back the room of those that nothing names.
+//! Scrubbing and garbage collection of the body log.
 
 use std::{collections::HashSet, time::Duration};
 
 use super::{BodyLog, BodyLogError, Location, writer::Job};
 use crate::BodyHash;
 
-/// Outcome of verifying all bodies.
+/// The result of verifying all bodies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Scrubbed {
-    /// Bodies that are sound.
+    /// The number of intact bodies.
     pub sound: u64,
-    /// Bodies that are not, with the reason.
+    /// The corrupt bodies, each with the error.
     pub damaged: Vec<(BodyHash, String)>,
 }
 
-/// Outcome of a collection.
+/// The result of a garbage collection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Collected {
-    /// Bodies that are gone.
+    /// The number of bodies removed.
     pub bodies: u64,
-    /// Files that are gone.
+    /// The number of files removed.
     pub files: u64,
-    /// Bytes that were given back.
+    /// The number of bytes reclaimed.
     pub bytes: u64,
 }
 
 impl BodyLog {
-    /// Verifies one body after the other; `pause` is called with the length of each and may sleep.
-    /// Blocks.
+    /// Verifies each body in turn. `throttle` is called with the length of each body and may sleep.
+    /// This function blocks.
     pub(crate) fn scrub(&self, mut pause: impl FnMut(u64)) -> Scrubbed {
         let mut result = Scrubbed::default();
         for hash in self.hashes() {
@@ -36,7 +36,7 @@ impl BodyLog {
                     result.sound += 1;
                     pause(body.len() as u64);
                 }
-                // collected meanwhile
+                // The body was garbage-collected in the meantime.
                 Err(BodyLogError::Missing(_)) => {}
                 Err(error) => result.damaged.push((hash, error.to_string())),
             }
@@ -44,10 +44,11 @@ impl BodyLog {
         result
     }
 
-    /// Forgets bodies that are not `named` and were not staged for `grace`, and removes files of
-    /// which more than half is forgotten after copying the rest. Blocks.
+    /// Drops the bodies that are not `referenced` and have not been staged within `grace`, then
+    /// compacts the files that are more than half garbage. This function blocks.
     ///
-    /// A body that is staged again meanwhile is safe: it is touched before it is looked for.
+    /// A body that is staged again concurrently is safe, because staging touches the body before
+    /// looking it up.
     pub(crate) fn collect(
         &self,
         named: &HashSet<BodyHash>,
@@ -66,7 +67,8 @@ impl BodyLog {
         let now = self.shared.env.clock.monotonic();
         let mut index = self.shared.index.write();
         let index = &mut *index;
-        // what was staged before this start counts from the start: its command may be in the log
+        // For bodies staged before this process started, the grace period runs from start-up,
+        // because their commands may still be in the Raft log.
         if now.saturating_sub(self.shared.opened) < grace {
             return 0;
         }
@@ -76,7 +78,7 @@ impl BodyLog {
         (before - index.bodies.len()) as u64
     }
 
-    /// Files other than the last of which less than half is in the index.
+    /// Returns the files, other than the last, of which less than half is live data.
     fn mostly_garbage(&self) -> Vec<u32> {
         let index = self.shared.index.read();
         let last = index.files.last_key_value().map(|(number, _)| *number);
@@ -95,8 +97,9 @@ impl BodyLog {
             .collect()
     }
 
-    /// Copies what a file still holds to the end of the log and removes the file. `None` if a body
-    /// in it is damaged: then it stays for whoever can mend it.
+    /// Copies the live bodies of a file to the end of the log, removes the file and returns its
+    /// size. Returns `None` if the file holds a corrupt body, in which case the file is kept so
+    /// that the body can be repaired.
     fn empty(&self, number: u32) -> Result<Option<u64>, BodyLogError> {
         for (hash, _) in self.bodies_of(number) {
             let body = match self.get(hash) {
@@ -104,7 +107,7 @@ impl BodyLog {
                 Err(BodyLogError::Damaged(_)) => return Ok(None),
                 Err(error) => return Err(error),
             };
-            // marked as absent, the writer stores it anew at the end
+            // Once the body is marked, the writer appends a new copy.
             self.shared.relocate(hash, number);
             let staged = self.shared.env.clock.now();
             self.put_blocking(Job { hash, body, staged, done: None })?;
@@ -123,7 +126,7 @@ impl BodyLog {
 }
 
 impl super::Shared {
-    /// Lets the next write of this body store it again.
+    /// Marks a body so that the next write stores it again.
     fn relocate(&self, hash: BodyHash, from: u32) {
         if let Some(location) = self.index.write().bodies.get_mut(&hash)
             && location.file == from

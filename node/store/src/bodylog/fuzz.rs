@@ -1,4 +1,4 @@
-//! Any bytes as a file of the body log.
+//! Fuzzes the body log scanner with arbitrary file contents.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use super::{
     scan::{Scan, scan},
 };
 
-/// Scans the file as the last one and as an earlier one.
+/// Scans the data both as the last file and as an earlier file.
 pub(crate) fn file(data: &[u8], repair: bool) {
     let mut content = data.to_vec();
     if repair {
@@ -50,7 +50,8 @@ fn scanned(content: &[u8], last: bool) -> Option<Scan> {
     scan(&*file, &OLD_MARK, "bodies", last).ok()
 }
 
-/// Lays headers over the content where the chain of records would have them: mark, a body that fits, checksums.
+/// Writes valid headers into the content at each record boundary, with a marker, a body length and
+/// correct checksums.
 fn put_right(content: &mut [u8]) {
     let mut at = 0;
     while let Some((header, rest)) =
@@ -59,7 +60,7 @@ fn put_right(content: &mut [u8]) {
         let Some([low, high]) = header.get(24..26).and_then(|b| <[u8; 2]>::try_from(b).ok()) else {
             return;
         };
-        // a short length more often than not, so that more than one record fits
+        // Short lengths are preferred so that several records fit.
         let length = usize::from(if high % 4 == 0 { u16::from(low) } else { u16::from(low) % 24 });
         let body = rest.get(..length.min(rest.len())).unwrap_or_default();
         let crc = crc32fast::hash(body);

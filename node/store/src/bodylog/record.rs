@@ -1,8 +1,9 @@
-//! The record of the body log: a header of fixed length, the body, zeros up to a multiple of 8.
+//! The record format of the body log: a fixed-length header, the body, and zero padding to a
+//! multiple of 8 bytes.
 //!
 //! ```text
-//! 0  mark      8 bytes, of the file
-//! 8  synced    u64   all bytes of the file below this were on disk when the record was written
+//! 0  marker    8 bytes, specific to the file
+//! 8  synced    u64   length of the file that was durable when the record was written
 //! 16 staged    u64   milliseconds since the Unix epoch
 //! 24 length    u32   of the body
 //! 28 crc       u32   of the body
@@ -10,23 +11,25 @@
 //! 64 crc       u32   of the 64 bytes above
 //! 68 zero      4 bytes
 //! ```
-//! Little-endian. `synced` is what tells a torn tail (never acknowledged, cut) from damage (refused). The mark comes from a secret
-//! of the folder, so that a body which holds headers is never taken for records.
+//!
+//! Integers are little-endian. `synced` distinguishes a torn tail, which was never acknowledged and
+//! is truncated, from corruption, which is an error. The marker is derived from a per-directory
+//! secret, so that headers embedded in a body are never mistaken for records.
 
 use posthouse_cluster::Timestamp;
 
 use crate::BodyHash;
 
-/// What each record of a file begins with.
+/// The bytes with which every record of a file begins.
 pub(super) type Mark = [u8; 8];
-/// The mark of all files of programs that knew no secret.
+/// The marker in files written by releases that had no secret.
 pub(super) const OLD_MARK: Mark = *b"PHbody1\n";
-/// Length of a header in bytes.
+/// The length of a header in bytes.
 pub(super) const HEADER: usize = 72;
-/// Records begin at multiples of this.
+/// The alignment of records in bytes.
 pub(super) const ALIGN: u64 = 8;
 
-/// What a header says.
+/// A decoded record header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub synced: u64,
@@ -60,7 +63,8 @@ impl Header {
         bytes
     }
 
-    /// `None`: these bytes do not begin with a whole, undamaged header of a file with this mark.
+    /// Decodes a header. Returns `None` unless the bytes begin with a complete, valid header that
+    /// has this marker.
     pub(super) fn decode(bytes: &[u8], mark: &Mark) -> Option<Self> {
         let bytes: &[u8; HEADER] = bytes.get(..HEADER)?.try_into().ok()?;
         let sound = bytes[..8] == *mark
@@ -75,13 +79,13 @@ impl Header {
         })
     }
 
-    /// Length of the whole record.
+    /// Returns the length of the whole record, including padding.
     pub(super) fn record(&self) -> u64 {
         (HEADER as u64 + u64::from(self.length)).next_multiple_of(ALIGN)
     }
 }
 
-/// Number of zeros behind a body.
+/// Returns the number of padding bytes after a body of this length.
 pub(super) fn padding(length: usize) -> usize {
     (HEADER + length).next_multiple_of(ALIGN as usize) - HEADER - length
 }

@@ -1,4 +1,4 @@
-//! Reading a file of the body log from its beginning, at start-up.
+//! Scans a body log file at start-up.
 
 use std::io;
 
@@ -9,19 +9,19 @@ use super::{
     record::{ALIGN, HEADER, Header, Mark},
 };
 
-/// Bytes read at once.
+/// The number of bytes per read.
 const CHUNK: usize = 1 << 20;
 
-/// What a file holds.
+/// The valid contents of a file.
 pub(super) struct Scan {
-    /// Records with their offsets, in order.
+    /// The records with their offsets, in file order.
     pub records: Vec<(u64, Header)>,
-    /// Where the next record goes.
+    /// The offset of the next record to be written.
     pub end: u64,
 }
 
-/// Reads the headers of a file. Of the last file a torn tail is left out (and has to be cut by the
-/// caller); everything else that is not a record is damage.
+/// Reads the record headers of a file. A torn tail of the last file is omitted, and the caller must
+/// truncate it. Any other invalid data is reported as corruption.
 pub(super) fn scan(
     file: &dyn File,
     mark: &Mark,
@@ -41,7 +41,7 @@ pub(super) fn scan(
         }
     }
     if last {
-        // what was never marked as synced may be torn inside
+        // Records beyond the synced offset may have torn bodies.
         let from = records.partition_point(|(at, header)| at + header.record() <= synced);
         for index in from..records.len() {
             let Some((at, header)) = records.get(index).copied() else { break };
@@ -62,7 +62,7 @@ fn damaged(name: &str, at: u64) -> BodyLogError {
     BodyLogError::Damaged(format!("{name} at {at}: not a record, but what follows had been synced"))
 }
 
-/// The chain of records from the beginning, and where it ends.
+/// Returns the consecutive records from the start of the file, and the offset at which they end.
 fn headers(file: &dyn File, mark: &Mark, length: u64) -> io::Result<(Vec<(u64, Header)>, u64)> {
     let mut records = Vec::new();
     let mut at = 0;
@@ -82,7 +82,7 @@ fn headers(file: &dyn File, mark: &Mark, length: u64) -> io::Result<(Vec<(u64, H
     Ok((records, at))
 }
 
-/// How much was synced as the sound headers behind `from` say.
+/// Returns the highest synced offset reported by any valid header after `from`.
 fn latest_synced(file: &dyn File, mark: &Mark, from: u64, length: u64) -> io::Result<u64> {
     let mut latest = 0;
     let mut at = from.next_multiple_of(ALIGN);
@@ -95,7 +95,7 @@ fn latest_synced(file: &dyn File, mark: &Mark, from: u64, length: u64) -> io::Re
             if rest.starts_with(mark)
                 && let Some(header) = Header::decode(rest, mark)
             {
-                // more than what is before the record cannot be true
+                // A synced offset beyond the record's own position cannot be correct.
                 latest = latest.max(header.synced.min(at + offset as u64));
             }
         }
@@ -104,7 +104,7 @@ fn latest_synced(file: &dyn File, mark: &Mark, from: u64, length: u64) -> io::Re
     Ok(latest)
 }
 
-/// Whether the body has the checksum that its header names.
+/// Returns whether the body matches the checksum in its header.
 fn is_whole(file: &dyn File, at: u64, header: &Header) -> io::Result<bool> {
     let mut crc = crc32fast::Hasher::new();
     let mut buffer = vec![0; CHUNK.min(header.length as usize)];

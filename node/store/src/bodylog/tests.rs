@@ -1,4 +1,4 @@
-//! The body log on a simulated disk: torn tails, damage, full disks, failed syncs.
+//! Tests the body log on a simulated disk: torn tails, corruption, full disks and failed syncs.
 
 use std::{collections::HashSet, io::ErrorKind, path::PathBuf};
 
@@ -12,7 +12,7 @@ fn body(number: u32) -> (BodyHash, Bytes) {
     (BodyHash(*blake3::hash(&bytes).as_bytes()), bytes)
 }
 
-/// A log on a simulated disk that sees time stand still.
+/// Opens a body log on a simulated disk.
 fn open(disk: &SimDisk) -> Result<BodyLog, BodyLogError> {
     let mut env = Environment::real();
     env.disk = environment(1, disk, &SimClock::default()).disk;
@@ -58,7 +58,8 @@ fn a_body_that_was_written_before_a_kill_and_comes_again_outlives_a_power_cut() 
         let disk = SimDisk::new(seed);
         let log = open(&disk).unwrap();
         put(&log, 1).unwrap();
-        // the write is one operation, the sync the next: the process dies in it
+        // The write is one disk operation and the sync is the next. The process dies during the
+        // sync.
         disk.crash_at(disk.operations() + 2);
         put(&log, 2).unwrap_err();
         let disk = disk.crash(Crash::Process);
@@ -68,7 +69,8 @@ fn a_body_that_was_written_before_a_kill_and_comes_again_outlives_a_power_cut() 
     }
 }
 
-/// A body of records that say that everything before them was synced: as much as anybody can know who only sends mail.
+/// Builds a body out of record headers that claim that all earlier data was synced. The headers use
+/// only information that is available to an external sender.
 fn forged() -> (BodyHash, Bytes) {
     let (hash, inner) = body(1);
     let header = Header::of(&inner, hash, Timestamp(0), u64::MAX);
@@ -108,7 +110,7 @@ fn a_file_of_an_older_program_is_read_and_nothing_is_added_to_it() {
         content.extend_from_slice(&bytes);
         content.resize(content.len().next_multiple_of(8), 0);
     }
-    // the tail of a third one
+    // Append the torn remainder of a third record.
     content.extend_from_slice(&[7; 50]);
     file.write_at(&content, 0).unwrap();
     let log = open(&disk).unwrap();
@@ -196,7 +198,7 @@ fn after_a_failed_sync_nothing_more_is_acknowledged() {
     let disk = SimDisk::new(1);
     let log = open(&disk).unwrap();
     put(&log, 1).unwrap();
-    // the write is one operation, the sync the next
+    // The write is one disk operation and the sync is the next.
     disk.fail_at(disk.operations() + 2, ErrorKind::Other);
     assert!(put(&log, 2).is_err());
     assert!(put(&log, 3).is_err());

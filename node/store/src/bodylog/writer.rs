@@ -1,4 +1,4 @@
-//! The one thread that appends.
+//! The writer thread of the body log.
 
 use std::{
     collections::HashSet,
@@ -16,9 +16,9 @@ use super::{
 };
 use crate::{BodyHash, FAIL_POINTS};
 
-/// Most bytes that are written before a sync.
+/// The number of bytes at which a batch is closed and synced.
 const BATCH_BYTES: usize = 64 << 20;
-/// Most bodies that are written before a sync.
+/// The maximum number of bodies written per sync.
 const BATCH: usize = 1024;
 
 /// A body to be written.
@@ -29,7 +29,7 @@ pub(super) struct Job {
     pub done: Option<oneshot::Sender<Result<(), BodyLogError>>>,
 }
 
-/// Way to the writer. It ends with the last clone.
+/// The channel to the writer. The writer exits when the last sender is dropped.
 pub(super) type Queue = mpsc::UnboundedSender<Job>;
 
 pub(super) fn start(shared: Arc<Shared>) -> io::Result<Queue> {
@@ -50,13 +50,13 @@ async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<Job>) {
         }
         let result = write(&shared, &batch);
         for done in batch.into_iter().filter_map(|job| job.done) {
-            // whoever waited may have given up
+            // The caller may have stopped waiting.
             let _ = done.send(result.clone());
         }
     }
 }
 
-/// Writes a batch and syncs it; all of it or nothing is in the index then.
+/// Writes and syncs a batch. Either all of its bodies are added to the index or none.
 fn write(shared: &Shared, batch: &[Job]) -> Result<(), BodyLogError> {
     if shared.failed.load(Ordering::SeqCst) {
         return Err(BodyLogError::Storage("a sync failed earlier; restart the node".into()));
@@ -71,7 +71,8 @@ fn write(shared: &Shared, batch: &[Job]) -> Result<(), BodyLogError> {
         }
         let header = Header::of(&job.body, job.hash, job.staged, file.length);
         if let Err(error) = append(&file, end, &header, &job.body) {
-            // full disk, most likely: leave the file as it was, so that the next one may succeed
+            // The disk is probably full. Restore the previous length so that the next batch can
+            // succeed.
             let cut = file.handle.set_len(file.length);
             cut.inspect_err(|error| shared.fail(error))?;
             return Err(error.into());
@@ -105,7 +106,7 @@ fn append(file: &LogFile, at: u64, header: &Header, body: &[u8]) -> io::Result<(
     file.handle.write_at(&record, at)
 }
 
-/// The file that is written to, a new one where the last is full.
+/// Returns the file to append to, and creates a new one if the last is full.
 fn current(shared: &Shared) -> Result<(u32, LogFile), BodyLogError> {
     let size = shared.file_size.load(Ordering::Relaxed);
     let last = shared.index.read().files.last_key_value().map(|(n, file)| (*n, file.clone()));

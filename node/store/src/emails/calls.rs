@@ -1,24 +1,22 @@
-//! Questions and changes of emails as methods.
+//! Typed methods for reading and modifying emails.
 
 use bytes::Bytes;
 
 use super::*;
 use crate::{MailboxId, Refusal, Request, Response, StoreError, Stores};
 
-/// Why there is no answer.
+/// An error from an operation on emails.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum EmailError {
-    /// Not done.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// See there.
     #[error(transparent)]
     Failed(#[from] StoreError),
 }
 
 type Answer<T> = Result<AsOf<T>, EmailError>;
 
-/// The emails of a mailbox, as somebody sees them.
+/// A client for the emails of one mailbox, restricted to the folders that a user may see.
 #[derive(Clone)]
 pub struct Emails {
     stores: Stores,
@@ -27,13 +25,13 @@ pub struct Emails {
 }
 
 impl Stores {
-    /// The emails in some folders of a mailbox.
+    /// Returns a client for the emails in the given folders of a mailbox.
     pub fn emails(&self, mailbox: MailboxId, among: Among) -> Emails {
         Emails { stores: self.clone(), mailbox, among }
     }
 }
 
-/// The value of an answer of the expected kind.
+/// Awaits a response and extracts the value of the expected variant.
 macro_rules! expect {
     ($answer:expr, $kind:pat => $value:expr) => {{
         let AsOf { value, state, folders_state, complete } = $answer.await?;
@@ -49,54 +47,55 @@ fn wrong() -> EmailError {
 }
 
 impl Emails {
-    /// [`EmailQuestion::State`].
+    /// Sends [`EmailRequest::State`].
     pub async fn state(&self) -> Answer<()> {
         expect!(self.ask(EmailQuestion::State), EmailAnswer::State => ())
     }
 
-    /// [`EmailQuestion::Folders`].
+    /// Sends [`EmailRequest::Folders`].
     pub async fn folders(&self) -> Answer<Vec<EmailFolder>> {
         expect!(self.ask(EmailQuestion::Folders), EmailAnswer::Folders(all) => all)
     }
 
-    /// [`EmailQuestion::Get`].
+    /// Sends [`EmailRequest::Get`].
     pub async fn get(&self, ids: Vec<EmailId>, structure: bool) -> Answer<Vec<Email>> {
         expect!(self.ask(EmailQuestion::Get { ids, structure }), EmailAnswer::Emails(all) => all)
     }
 
-    /// [`EmailQuestion::Items`].
+    /// Sends [`EmailRequest::Items`].
     pub async fn of_items(&self, folder: FolderId, uids: Vec<Uid>) -> Answer<Vec<Email>> {
         expect!(self.ask(EmailQuestion::Items { folder, uids }), EmailAnswer::Emails(all) => all)
     }
 
-    /// [`EmailQuestion::Threads`].
+    /// Sends [`EmailRequest::Threads`].
     pub async fn threads(&self, ids: Vec<ThreadId>) -> Answer<Vec<EmailThread>> {
         expect!(self.ask(EmailQuestion::Threads(ids)), EmailAnswer::Threads(all) => all)
     }
 
-    /// [`EmailQuestion::Query`]. [`Refusal::is_unfinished`] where headers of many messages have to be read first: ask again.
+    /// Sends [`EmailRequest::Query`]. If the headers of many messages must be read first, the
+    /// request is refused with [`Refusal::is_unfinished`] and the caller should retry.
     pub async fn query(&self, query: EmailQuery) -> Answer<Listed> {
         expect!(self.ask(EmailQuestion::Query(query.into())), EmailAnswer::Listed(part) => part)
     }
 
-    /// [`EmailQuestion::Changes`].
+    /// Sends [`EmailRequest::Changes`].
     pub async fn changes(&self, since: Cursor, limit: u32) -> Answer<Changed<EmailId>> {
         expect!(self.ask(EmailQuestion::Changes { since, limit }), EmailAnswer::Changes(all) => all)
     }
 
-    /// [`EmailQuestion::ThreadChanges`].
+    /// Sends [`EmailRequest::ThreadChanges`].
     pub async fn thread_changes(&self, since: Cursor, limit: u32) -> Answer<Changed<ThreadId>> {
         let question = EmailQuestion::ThreadChanges { since, limit };
         expect!(self.ask(question), EmailAnswer::ThreadChanges(all) => all)
     }
 
-    /// [`EmailQuestion::FolderChanges`].
+    /// Sends [`EmailRequest::FolderChanges`].
     pub async fn folder_changes(&self, since: ModSeq) -> Answer<Changed<FolderId>> {
         let question = EmailQuestion::FolderChanges { since };
         expect!(self.ask(question), EmailAnswer::FolderChanges(all) => all)
     }
 
-    /// [`EmailChange::Edit`].
+    /// Sends [`EmailChange::Edit`].
     pub async fn edit(
         &self,
         edits: Vec<(EmailId, Edit)>,
@@ -107,7 +106,7 @@ impl Emails {
         expect!(self.change(change), EmailAnswer::Edited(edited) => edited)
     }
 
-    /// [`EmailChange::Create`]. Whether the folder may be added to is the caller's business.
+    /// Sends [`EmailChange::Create`]. The caller must check the right to add to the folder.
     pub async fn create(&self, new: NewEmail, only_in: Option<ModSeq>) -> Answer<Created> {
         if !self.among.has(new.folder) {
             return Err(Refusal::NoSuchFolder.into());
@@ -116,7 +115,7 @@ impl Emails {
         expect!(self.change(change), EmailAnswer::Created(created) => created)
     }
 
-    /// [`EmailChange::Upload`].
+    /// Sends [`EmailChange::Upload`].
     pub async fn upload(&self, bytes: Bytes) -> Result<BodyHash, EmailError> {
         match self.change(EmailChange::Upload(Message(bytes))).await?.value {
             EmailAnswer::Uploaded(hash) => Ok(hash),

@@ -1,4 +1,5 @@
-//! What goes along with a mailbox so that its emails stay the same ones. Counters and the way to threads follow from it.
+//! The email data that moves with a mailbox so that its emails keep their identity. Folder counters
+//! and threading keys are derived from it.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,79 +7,71 @@ use serde::{Deserialize, Serialize};
 use super::{EmailId, Gist, ThreadId};
 use crate::{BodyHash, FolderId, ModSeq, Uid};
 
-/// What makes an email of an item.
+/// The email metadata of an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedEmail {
-    /// Its id.
     pub id: EmailId,
-    /// Its thread.
     pub thread: ThreadId,
-    /// The item.
     pub uid: Uid,
-    /// Since when it is this item.
+    /// The modseq at which the email became this item.
     pub modseq: ModSeq,
-    /// What is known of its message.
     pub gist: Gist,
 }
 
-/// Something happened to an email.
+/// An entry in the email change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailEvent {
-    /// When.
     pub modseq: ModSeq,
-    /// To which.
     pub id: EmailId,
-    /// Its thread.
     pub thread: ThreadId,
-    /// Where it was to be seen before.
+    /// The folder in which the email was visible before the change.
     pub from: Option<FolderId>,
-    /// Where afterwards.
+    /// The folder in which the email is visible after the change.
     pub to: Option<FolderId>,
     /// The time of the request.
     pub at: Timestamp,
 }
 
-/// Numbers of the emails of a mailbox.
+/// The mailbox-wide counters and states for emails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailNumbers {
-    /// Of the next email or thread.
+    /// The id of the next email or thread.
     pub next_id: u64,
-    /// [`super::AsOf::state`].
+    /// See [`super::WithState::state`].
     pub state: ModSeq,
-    /// Events up to this one are forgotten.
+    /// Events up to this modseq have been pruned.
     pub horizon: ModSeq,
-    /// [`super::AsOf::folders_state`].
+    /// See [`super::WithState::folders_state`].
     pub folders_state: ModSeq,
-    /// Folders that went up to this one are forgotten.
+    /// Folders deleted up to this modseq have been pruned.
     pub folders_horizon: ModSeq,
-    /// Events that are remembered.
+    /// The number of events in the change log.
     pub logged: u64,
 }
 
-/// When changes of a folder were noted.
+/// The modseqs at which changes to a folder were recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotedFolder {
-    /// Which.
     pub folder: FolderId,
-    /// Its use, subscription and name then.
+    /// The special use, subscription and name as last recorded.
     pub label: String,
-    /// That it is there.
+    /// The modseq at which the folder was first recorded.
     pub born: ModSeq,
-    /// This label.
+    /// The modseq at which the label last changed.
     pub named: ModSeq,
-    /// Its present counters.
+    /// The modseq at which the counters last changed.
     pub counted: ModSeq,
-    /// That it is not there any more; 0 while it is.
+    /// The modseq at which the deletion was recorded, or 0 while the folder exists.
     pub gone: ModSeq,
 }
 
-/// What is true of the emails of a mailbox as a whole.
+/// The mailbox-wide email state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailsState {
-    /// `None` as long as nobody has asked for emails.
+    /// The counters, or `None` if emails have never been requested.
     pub numbers: Option<EmailNumbers>,
-    /// Ascending by folder.
+    /// The tracked folders, sorted by id.
     pub folders: Vec<NotedFolder>,
-    /// Uploads, and when they came.
+    /// The uploads with their upload times.
     pub uploads: Vec<(BodyHash, Timestamp)>,
 }

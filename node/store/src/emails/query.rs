@@ -1,4 +1,4 @@
-//! Lists of emails (RFC 8621 §4.4).
+//! Email queries (RFC 8621 §4.4).
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,145 +6,135 @@ use serde::{Deserialize, Serialize};
 use super::{EmailId, ThreadId};
 use crate::FolderId;
 
-/// A part of a list. An anchor that is not in the list is [`crate::Refusal::NotFound`].
+/// A request for one page of a query result. An anchor that is not in the result is refused with
+/// [`crate::Refusal::NotFound`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct EmailQuery {
-    /// Which emails.
     pub filter: Filter,
-    /// The first one counts most. None: the newest first.
+    /// The comparators, most significant first. An empty list sorts the newest email first.
     pub sort: Vec<Order>,
-    /// Only the first email of each thread.
+    /// Returns only the first email of each thread.
     pub collapse: bool,
-    /// Where the part begins.
     pub start: Start,
-    /// Most ids; more than [`EmailQuery::MAX`] count as that.
+    /// The maximum number of ids, capped at [`EmailQuery::MAX_LIMIT`].
     pub limit: u32,
-    /// With [`Listed::total`].
+    /// Whether to calculate [`EmailQueryResult::total`].
     pub total: bool,
 }
 
 impl EmailQuery {
-    /// Most ids in an answer.
+    /// The maximum number of ids in a response.
     pub const MAX: u32 = 5000;
-    /// Most conditions and operators in a filter.
+    /// The maximum number of conditions and operators in a filter.
     pub const MAX_FILTERS: usize = 200;
-    /// Most keys to sort by.
     pub const MAX_ORDERS: usize = 8;
 }
 
-/// Where a part of a list begins.
+/// The start of a page within a query result.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Start {
-    /// From 0; negative: from the end.
+    /// A zero-based position. A negative value counts from the end.
     Position(i64),
-    /// So many behind this email.
+    /// An offset from this email.
     Anchor(EmailId, i64),
 }
 
-/// The answer to an [`EmailQuery`].
+/// The response to an [`EmailQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listed {
-    /// Emails with their threads.
+    /// The emails with their threads.
     pub ids: Vec<(EmailId, ThreadId)>,
-    /// Place of the first one in the list.
+    /// The position of the first email within the whole result.
     pub position: u64,
-    /// Length of the list, if asked for.
+    /// The size of the whole result, if requested.
     pub total: Option<u64>,
 }
 
-/// A flag.
+/// A JMAP keyword, which is a system flag or an IMAP keyword.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Keyword {
     /// A bit of [`crate::Flags::system`].
     System(u8),
-    /// A keyword, in any case.
+    /// An IMAP keyword, compared case-insensitively.
     Word(String),
 }
 
-/// Where words are looked for.
+/// The part of a message in which a full-text condition searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TextIn {
-    /// In all that follows.
+    /// All of the other fields.
     Text,
-    /// From.
     From,
-    /// To.
     To,
-    /// Cc.
     Cc,
-    /// Bcc.
     Bcc,
-    /// Subject.
     Subject,
-    /// The text of the message.
     Body,
-    /// Names of attachments.
+    /// The file names of attachments.
     FileName,
 }
 
-/// Which emails.
+/// A filter operator or condition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Filter {
-    /// All of these hold; empty: every email.
+    /// All of the filters match. An empty list matches every email.
     And(Vec<Filter>),
-    /// One of these holds.
+    /// At least one of the filters matches.
     Or(Vec<Filter>),
-    /// None of these holds.
+    /// None of the filters matches.
     Not(Vec<Filter>),
-    /// In this folder.
+    /// The email is in this folder.
     In(FolderId),
-    /// In none of these folders.
+    /// The email is in none of these folders.
     NotIn(std::collections::BTreeSet<FolderId>),
-    /// Received before.
+    /// The email was received before this time.
     Before(Timestamp),
-    /// Received then or later.
+    /// The email was received at or after this time.
     After(Timestamp),
-    /// Of so many bytes or more.
+    /// The size in bytes is at least this.
     MinSize(u64),
-    /// Of fewer bytes.
+    /// The size in bytes is less than this.
     MaxSize(u64),
-    /// It has the flag.
     Has(Keyword),
-    /// All emails of its thread have it.
+    /// All emails in the thread have the keyword.
     AllInThread(Keyword),
-    /// An email of its thread has it.
+    /// At least one email in the thread has the keyword.
     SomeInThread(Keyword),
     /// See [`super::Email::has_attachment`].
     HasAttachment,
-    /// It has a header of this name, and with this text in it if that is not empty.
+    /// The message has a header field with this name that contains the text. An empty text matches
+    /// any value.
     Header(String, String),
-    /// It has these words, as somebody typed them.
+    /// The field contains the search terms, which are given as the user typed them.
     Words(TextIn, String),
 }
 
-/// A key to sort by.
+/// A sort property with its direction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Order {
-    /// What.
     pub by: By,
-    /// The smallest first; emails without a flag before those with it.
+    /// Sorts the smallest value first, and emails without a keyword before those with it.
     pub ascending: bool,
 }
 
-/// What emails are sorted by.
+/// A property by which emails are sorted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum By {
     /// INTERNALDATE.
     Received,
     /// The Date header.
     Sent,
-    /// Bytes.
     Size,
-    /// Name, or else address, of the first sender.
+    /// The display name of the first sender, or else the address.
     From,
-    /// The same of the first recipient.
+    /// The display name of the first recipient, or else the address.
     To,
     /// The base subject.
     Subject,
-    /// Whether it has the flag.
+    /// Whether the email has the keyword.
     Has(Keyword),
-    /// Whether all emails of its thread have it.
+    /// Whether all emails in the thread have the keyword.
     AllInThread(Keyword),
-    /// Whether an email of its thread has it.
+    /// Whether at least one email in the thread has the keyword.
     SomeInThread(Keyword),
 }

@@ -1,6 +1,6 @@
-//! What was answered, for requests that come again because their answer got lost. That a request was done is remembered for as
-//! long as [`REQUESTS`] others; a long answer only while there is room. Whoever asks later learns that it was done, and looks at the
-//! folder, where the change is.
+//! Caches responses for requests that are retried after a lost response. The cache covers the last
+//! [`MAX_REQUESTS`] requests, but keeps a long response in full only while there is space. A later
+//! retry learns that the request succeeded and must read the change from the folder.
 
 use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -11,19 +11,20 @@ use crate::{
     rows::cached,
 };
 
-/// Requests that are remembered.
+/// The number of requests that the cache covers.
 const REQUESTS: i64 = 100_000;
-/// Bytes of all answers together, beyond which long ones are shortened, the oldest first.
+/// The total size of the responses above which long ones are shortened, oldest first.
 pub(super) const BYTES: i64 = 64 << 20;
-/// Longest answer in bytes that is never shortened.
+/// Responses up to this size are never shortened.
 const SHORT: usize = 256;
-/// Longest shortened answer in bytes that is kept; see [`shorten`].
+/// A response that is still larger than this after shortening is dropped. See [`shorten_oldest`].
 const KEPT: usize = 4096;
-/// Answers that one command shortens at most. It makes twice as much room as it takes, so that a database with more than
-/// [`BYTES`] gets there, too.
+/// The maximum number of responses that one command shortens. A command frees up to twice the space
+/// that it uses, so a database above [`MAX_TOTAL_BYTES`] converges to the limit.
 const SHORTENED: usize = 4096;
 
-/// Counters: the bytes of all answers, and the number up to which long ones have been shortened.
+/// The names of two counters: the total size of the responses, and the request number up to which
+/// long responses have been shortened.
 const TOTAL: &str = "answer-bytes";
 const DONE: &str = "answers-shortened";
 
@@ -33,7 +34,7 @@ pub(super) fn remembered(db: &Connection, id: RequestId) -> rusqlite::Result<Opt
         .optional()
 }
 
-/// The mailbox that an answer goes along with when it moves.
+/// Returns the mailbox with which the cached response is moved to another store.
 pub(super) fn owner(request: &Request) -> Option<MailboxId> {
     match request.mailboxes().as_slice() {
         [only] => Some(*only),
@@ -55,7 +56,7 @@ pub(super) fn remember(
     keep_bounds(db, answer.len())
 }
 
-/// An answer that another store gave; known ones stay.
+/// Caches a response imported from another store. An existing entry is not replaced.
 pub(super) fn remember_arrived(
     db: &Connection,
     id: RequestId,
@@ -70,7 +71,8 @@ pub(super) fn remember_arrived(
     Ok(())
 }
 
-/// Right after an answer of this length was remembered.
+/// Enforces the cache limits. It must be called directly after a response of this length is
+/// inserted.
 fn keep_bounds(db: &Connection, length: usize) -> Result<(), MachineError> {
     let (added, newest) = (length as i64, db.last_insert_rowid());
     let mut forget = cached(db, "DELETE FROM requests WHERE number <= ? RETURNING length(answer)")?;
@@ -83,7 +85,7 @@ fn keep_bounds(db: &Connection, length: usize) -> Result<(), MachineError> {
     Ok(())
 }
 
-/// Changes the number of bytes of all answers, and returns it.
+/// Adjusts the total size of the responses and returns the new total.
 fn count(db: &Connection, change: i64) -> rusqlite::Result<i64> {
     cached(
         db,
@@ -93,10 +95,11 @@ fn count(db: &Connection, change: i64) -> rusqlite::Result<i64> {
     .query_row(params![TOTAL, change], |row| row.get(0))
 }
 
-/// Shortens the oldest long answers until so many bytes are free.
+/// Shortens the oldest long responses until `wanted` bytes are free.
 ///
-/// What is long even so has thousands of conflicting items. It is forgotten: there are such items only for a request that names the
-/// modseq up to which it may change anything, and what it has changed is above that. So it is not done again either.
+/// A response that is still too large lists thousands of conflicts, so it is dropped. That is safe:
+/// only conditional requests (UNCHANGEDSINCE) have conflicts, and a replay fails the modseq check
+/// on every item that the first run changed.
 fn shorten(db: &Connection, newest: i64, wanted: i64) -> Result<(), MachineError> {
     let done: Option<i64> = cached(db, "SELECT value FROM counters WHERE name = ?")?
         .query_row([DONE], |row| row.get(0))
@@ -135,8 +138,8 @@ fn shorten(db: &Connection, newest: i64, wanted: i64) -> Result<(), MachineError
     Ok(())
 }
 
-/// The same answer without what can be looked up; `None` if it is short or cannot be shortened. What was not done is no such thing:
-/// whoever asked has to see to it.
+/// Returns the response without the data that the caller can look up, or `None` if the response is
+/// short or cannot be shortened. Conflicts are kept, because the caller has to handle them.
 pub(super) fn shortened(answer: &[u8]) -> Option<Vec<u8>> {
     if answer.len() <= SHORT {
         return None;
@@ -154,7 +157,7 @@ pub(super) fn shortened(answer: &[u8]) -> Option<Vec<u8>> {
     encode_answer(&short).ok()
 }
 
-/// Counts the bytes of a database that an older program may have written to.
+/// Recomputes the total size, because an older release may have written to the database.
 pub(super) fn recount(db: &Connection) -> rusqlite::Result<()> {
     let sql = "INSERT INTO counters (name, value)
                    SELECT ?, coalesce(sum(length(answer)), 0) FROM requests WHERE true

@@ -1,4 +1,5 @@
-//! Adds to the archive in the step that accepts a message, erases from it, and takes volumes of other stores.
+//! Archives a message in the command that accepts it, erases archived messages, and imports volumes
+//! from other stores.
 
 use posthouse_cluster::Timestamp;
 use rusqlite::params;
@@ -13,11 +14,12 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached},
 };
 
-/// Records in a volume, beyond which another one is begun: a backup has the list of a whole mailbox in memory.
+/// The number of records at which a new volume is started. A backup holds the item list of a whole
+/// mailbox in memory.
 const MAX_RECORDS: Uid = 500_000;
 
 impl Step<'_> {
-    /// [`Request::Archived`].
+    /// Applies [`Request::Archived`].
     pub(super) fn run_archived(
         &mut self,
         request: Request,
@@ -31,7 +33,7 @@ impl Step<'_> {
         for (body, Filing { entry, .. }) in filings {
             match &response {
                 Response::Refused(_) => {}
-                // the same message once more, or one that was called back
+                // The submission is a duplicate or has been cancelled.
                 Response::Submissions(taken)
                     if !taken.iter().any(|one| {
                         one.id == entry.delivery && one.status != UndoStatus::Cancelled
@@ -48,7 +50,8 @@ impl Step<'_> {
         Ok(response)
     }
 
-    /// Deliveries that are archived are remembered as those to a mailbox that there never is.
+    /// Returns the fictitious mailbox under which archived deliveries are recorded for
+    /// deduplication.
     fn whom() -> Whom {
         Whom::Mailbox(MailboxId::volume(Month(0), &[0; 32]))
     }
@@ -57,7 +60,8 @@ impl Step<'_> {
         self.is_delivered(Self::whom(), entry.delivery)
     }
 
-    /// A message that is held may still be called back. Its entry waits behind its parcel, where programs that know none read past it.
+    /// Defers archiving of a held message, which may still be cancelled. The archive envelope is
+    /// appended to the submission's payload, where older releases ignore it.
     fn file_when_it_goes(&self, entry: &Entry) -> Result<(), Stop> {
         let id = entry.delivery.0.to_be_bytes();
         let parcel: Vec<u8> = cached(self.db, "SELECT parcel FROM submissions WHERE id = ?")?
@@ -67,7 +71,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// A held message goes; `behind` is what follows its parcel.
+    /// Archives a held message on release. `trailer` is the data that follows the submission's
+    /// payload.
     pub(super) fn file_released(&self, behind: &[u8], body: i64) -> Result<(), Stop> {
         if behind.is_empty() {
             return Ok(());
@@ -76,7 +81,7 @@ impl Step<'_> {
         self.file(postcard::from_bytes(behind)?, body)
     }
 
-    /// Adds a message, whose body is referenced already.
+    /// Archives a message. The caller has already taken a reference to its body.
     fn file(&self, entry: Entry, body: i64) -> Result<(), Stop> {
         self.note_delivery(Self::whom(), entry.delivery)?;
         let mut volume = self.volume_for(&entry)?;
@@ -93,7 +98,8 @@ impl Step<'_> {
         Ok(volume.save(self.db)?)
     }
 
-    /// The open volume, or a new one. A clock that is a little behind begins none.
+    /// Returns the open volume or starts a new one. A clock that is slightly behind does not start
+    /// a new volume.
     fn volume_for(&self, entry: &Entry) -> Result<VolumeRow, Stop> {
         let now = Month::of(self.at);
         let open = open_volume(self.db)?;
@@ -104,7 +110,7 @@ impl Step<'_> {
         {
             return Ok(volume);
         }
-        // stores number their folders from different beginnings
+        // Each store allocates folder ids from a different base, which makes the value unique.
         let unique = postcard::to_stdvec(&(entry.delivery, self.at, self.next("folder")?))?;
         let volume = self.add_volume(MailboxId::volume(now, blake3::hash(&unique).as_bytes()))?;
         cached(self.db, "INSERT OR REPLACE INTO counters (name, value) VALUES (?, ?)")?
@@ -124,7 +130,8 @@ impl Step<'_> {
         Ok(VolumeRow::load(self.db, id)?.ok_or(Refusal::NotFound)?)
     }
 
-    /// Adds a record to the chain, with the next modseq; its number. The volume is saved by the caller.
+    /// Appends a record to the chain at the next modseq and returns its number. The caller must
+    /// save the volume.
     fn add_next(&self, volume: &mut VolumeRow, what: Recorded) -> Result<Uid, Stop> {
         let previous = match volume.last(self.db)? {
             Some((_, body)) => body_hash(self.db, body)?,
@@ -136,7 +143,7 @@ impl Step<'_> {
             hash: BodyHash(*blake3::hash(&bytes).as_bytes()),
             size: bytes.len() as u32,
             sent: None,
-            // made when somebody asks for it
+            // The structure is computed on demand.
             structure: Default::default(),
             inline: Some(bytes.into()),
         };
@@ -154,13 +161,13 @@ impl Step<'_> {
         (body, size): (i64, u32),
     ) -> Result<(), Stop> {
         folder.folder.uid_next = number;
-        // seen: that keeps it out of an index
+        // \Seen keeps the item out of the index of unseen items.
         let (flags, sent, keywords) = (crate::Flags::SEEN, None, None);
         let item = ItemRow { uid: 0, modseq: 0, flags, size, received, sent, body, keywords };
         self.add_item(mailbox, folder, item).map(drop)
     }
 
-    /// [`Request::ChangeArchive`].
+    /// Applies [`Request::ChangeArchive`].
     pub(super) fn change_archive(&mut self, change: ArchiveChange, bodies: &[NewBody]) -> Outcome {
         match change {
             ArchiveChange::Erase { volume, numbers, gaps } => {
@@ -197,7 +204,7 @@ impl Step<'_> {
             return Err(Refusal::Limit("records that are erased at once".into()).into());
         }
         let gone = UidSet::from_uids(numbers.iter().copied());
-        // a record of an erasure has no message, and so it stays
+        // An erasure record has no message, so this check prevents it from being erased.
         let messages = self.select(&volume.messages, &gone)?;
         let records = self.select(&volume.records, &gone)?;
         if messages.len() != numbers.len() || records.len() != numbers.len() {

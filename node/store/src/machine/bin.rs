@@ -1,7 +1,7 @@
-//! What is deleted goes into the bin, and who did it into the trail.
+//! Retains deleted items as recoverable items and records the actor in the audit log.
 //!
-//! The request within a [`Request::Act`] does what it has always done, and only says which items have left their folders. They are
-//! looked after when it is through.
+//! The request inside a [`Request::Audited`] runs unchanged and only reports which items have left
+//! their folders. These items are processed after the request completes.
 
 mod entries;
 mod erase;
@@ -31,32 +31,34 @@ use crate::{
     },
 };
 
-/// A copy of a deleted message is looked for in so many folders, those that changed last,
+/// The number of most recently changed folders that are searched for a copy of a deleted message.
 const FOLDERS: usize = 16;
-/// and among so many of their last items, besides one for each that is looked for. Where none is found the message is kept.
+/// The number of newest items per folder that are searched for a copy, plus one for each deleted
+/// item. If no copy is found, the message is retained.
 const RECENT: usize = 500;
-/// What has replaced a draft is looked for among so many last items.
+/// The number of newest items that are searched for the replacement of a draft.
 const DRAFTS: i64 = 10;
 
-/// The [`Request::Act`] that is being applied.
+/// The state of the [`Request::Audited`] that is being applied.
 pub(super) struct Acting {
     by: Actor,
     keep: Keep,
     left: Vec<Left>,
 }
 
-/// Items that have left one folder for the same place.
+/// The items that have left one folder for the same destination.
 struct Left {
     from: Folder,
-    /// `None`: they were deleted, and each has a reference to its body here.
+    /// The destination folder. If it is `None`, the items were deleted, and this value holds a
+    /// reference to the body of each.
     to: Option<String>,
     items: Vec<ItemRow>,
-    /// The one item is this object.
+    /// The object, if the single item is an object.
     object: Option<ObjectRow>,
 }
 
 impl Step<'_> {
-    /// [`Request::Act`].
+    /// Applies [`Request::Audited`].
     pub(super) fn act(
         &mut self,
         (by, keep): (Actor, Keep),
@@ -91,10 +93,11 @@ impl Step<'_> {
         outcome
     }
 
-    /// [`Request::ChangeBin`].
+    /// Applies [`Request::ChangeRecoverable`].
     pub(super) fn change_bin(&mut self, mailbox: MailboxId, change: BinChange) -> Outcome {
         let mailbox = self.mailbox(mailbox)?;
-        // only `Stores` knows of holds
+        // Only `Stores` knows about holds, so assume a hold if the request has no retention
+        // settings.
         let keep = self.acting.as_ref().map_or(Keep { days: 0, held: true }, |acting| acting.keep);
         if let BinChange::Recover { pick, .. } | BinChange::Erase(pick) = &change
             && pick.items.as_ref().is_some_and(|items| items.len() > Pick::MAX)
@@ -118,7 +121,7 @@ impl Step<'_> {
         }
     }
 
-    /// Items are about to go to another folder, or to be deleted.
+    /// Records that items are about to be moved to another folder or deleted.
     pub(super) fn leaving(
         &mut self,
         from: &FolderRow,
@@ -137,7 +140,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// An object is about to be deleted.
+    /// Records that an object is about to be deleted.
     pub(super) fn object_leaving(
         &mut self,
         from: &FolderRow,
@@ -152,7 +155,8 @@ impl Step<'_> {
         self.add_references(item.body, 1)
     }
 
-    /// Takes a folder away that somebody has deleted, in the same time whatever is in it. Usage is the caller's business.
+    /// Deletes a folder on behalf of a user, in constant time. The caller must update the quota
+    /// usage.
     pub(super) fn throw_away(&self, mailbox: &MailboxRow, folder: &FolderRow) -> Result<(), Stop> {
         let Folder { id, name, purpose, exists, .. } = &folder.folder;
         let title = sack::title(self.db, *id, *purpose, name)?;
@@ -208,8 +212,10 @@ impl Step<'_> {
         Ok(mailbox.save(self.db)?)
     }
 
-    /// Bodies of deleted messages that another folder has, with its name. No index leads from a body to its items, as every delivery
-    /// would pay for it; but a program that moves by copying has put them at the end of a folder.
+    /// Returns the bodies of deleted messages that another folder also holds, each with that
+    /// folder's name. There is no index from bodies to items, because it would slow down every
+    /// delivery. Instead, this relies on the fact that a client which moves by copying has just
+    /// appended the copies to a folder.
     fn copies(
         &self,
         mailbox: &MailboxRow,
@@ -241,8 +247,9 @@ impl Step<'_> {
         Ok(found)
     }
 
-    /// Whether it is a draft, and a later draft or a sent message has its Message-ID or its subject. Programs replace drafts in many
-    /// ways, so this is a guess: such a one is kept like others, only not shown unless asked for.
+    /// Returns whether the item is a draft whose Message-ID or subject appears in a later draft or
+    /// a sent message. Clients replace drafts in many ways, so this is a heuristic. A replaced
+    /// draft is retained like any other item, but is listed only on request.
     fn is_replaced(
         &self,
         mailbox: &MailboxRow,
@@ -285,7 +292,8 @@ impl Step<'_> {
         Ok(found)
     }
 
-    /// Whether a folder of its kind has an object with its UID: a program has moved it by storing it anew.
+    /// Returns whether a folder of the same kind has an object with the same UID, which means that
+    /// a client moved the object by storing it again.
     fn is_elsewhere(
         &self,
         mailbox: &MailboxRow,

@@ -1,4 +1,4 @@
-//! Bodies and who holds them.
+//! Reference counting for message bodies.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -6,7 +6,8 @@ use super::{Step, Stop};
 use crate::{command::NewBody, rows::cached};
 
 impl Step<'_> {
-    /// The row of a body that came with a command, with so many more references.
+    /// Inserts a body from a command unless it exists, adds `references` to its count, and returns
+    /// its row id.
     pub(super) fn take_body(&self, body: &NewBody, references: usize) -> Result<i64, Stop> {
         let known: Option<i64> = cached(self.db, "SELECT id FROM bodies WHERE hash = ?")?
             .query_row([&body.hash.0], |row| row.get(0))
@@ -33,7 +34,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// An item of the mailbox now refers to the body.
+    /// Records that one more item of the mailbox references the body.
     pub(super) fn hold(&self, mailbox: i64, body: i64) -> Result<(), Stop> {
         cached(
             self.db,
@@ -44,14 +45,14 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// How many items of the mailbox refer to the body.
+    /// Returns the number of items in the mailbox that reference the body.
     pub(super) fn held(&self, mailbox: i64, body: i64) -> Result<i64, Stop> {
         let sql = "SELECT refs FROM mailbox_bodies WHERE body = ? AND mailbox = ?";
         let held = cached(self.db, sql)?.query_row([body, mailbox], |row| row.get(0)).optional()?;
         Ok(held.unwrap_or(0))
     }
 
-    /// An item of the mailbox refers to the body no longer.
+    /// Releases the reference that one item of the mailbox has to the body.
     pub(super) fn let_go(&self, mailbox: i64, body: i64) -> Result<(), Stop> {
         let left: Option<i64> = cached(
             self.db,
@@ -67,7 +68,7 @@ impl Step<'_> {
         self.drop_reference(body)
     }
 
-    /// One reference less; with the last one the body goes.
+    /// Releases one reference, and deletes the body with the last one.
     pub(super) fn drop_reference(&self, body: i64) -> Result<(), Stop> {
         let left: Option<i64> =
             cached(self.db, "UPDATE bodies SET refs = refs - 1 WHERE id = ? RETURNING refs")?

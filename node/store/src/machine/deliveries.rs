@@ -1,4 +1,5 @@
-//! Deliveries that took effect: one that comes again, by whatever way, does not.
+//! Deduplicates deliveries. A delivery that has taken effect is ignored if it arrives again by any
+//! route.
 
 use rusqlite::{Connection, OptionalExtension, params};
 
@@ -8,19 +9,19 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-/// Deliveries are remembered for so many days on which there were any.
+/// Deliveries are retained for this many days, counting only days on which there were deliveries.
 const DAYS: u64 = 30;
 const DAY: u64 = 24 * 3600 * 1000;
-/// One delivery in so many removes old ones, by its id.
+/// One in this many deliveries, selected by its id, prunes old records.
 const EVERY: u128 = 16;
-/// Old deliveries that one command removes at most.
+/// The maximum number of records that one command prunes.
 const REMOVED: i64 = 1024;
 
-/// To whom a message was delivered.
+/// The target to which a message was delivered.
 #[derive(Clone, Copy)]
 pub(super) enum Whom {
     Mailbox(MailboxId),
-    /// All recipients outside the store together: they went into the spool.
+    /// All recipients outside the store, which share one spool entry.
     Spool,
 }
 
@@ -34,14 +35,14 @@ impl Whom {
 }
 
 impl Step<'_> {
-    /// Whether this delivery took effect before.
+    /// Returns whether this delivery has already taken effect.
     pub(super) fn is_delivered(&self, whom: Whom, delivery: DeliveryId) -> Result<bool, Stop> {
         let mut known =
             cached(self.db, "SELECT 1 FROM deliveries WHERE mailbox = ? AND delivery = ?")?;
         Ok(known.exists(params![whom.key(), delivery.0.to_be_bytes()])?)
     }
 
-    /// It takes effect now.
+    /// Records that a delivery has taken effect.
     pub(super) fn note_delivery(&self, whom: Whom, delivery: DeliveryId) -> Result<(), Stop> {
         let day = self.day()?;
         cached(
@@ -52,7 +53,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Forgets some of what is too old, now and then.
+    /// Prunes a batch of expired records if the delivery id selects this command.
     pub(super) fn forget_deliveries(&self, now: DeliveryId) -> Result<(), Stop> {
         if !now.0.is_multiple_of(EVERY) {
             return Ok(());
@@ -67,8 +68,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Number of the present day, counted in days that commands have brought. A clock that jumps
-    /// ahead makes it one day later, one that jumps back none.
+    /// Returns the current day number, which counts the distinct days seen in command timestamps. A
+    /// forward clock jump advances it by one, and a backward jump has no effect.
     fn day(&self) -> Result<u64, Stop> {
         let date = self.at.0 / DAY;
         let last = cached(self.db, "SELECT day, date FROM days ORDER BY day DESC LIMIT 1")?
@@ -86,7 +87,8 @@ impl Step<'_> {
     }
 }
 
-/// Deliveries to a mailbox above `after`, ascending, for its move to another store.
+/// Returns the delivery ids of a mailbox above `after` in ascending order, for a move to another
+/// store.
 pub(super) fn of_mailbox(
     db: &Connection,
     mailbox: MailboxId,

@@ -1,4 +1,5 @@
-//! Keeps emails in step with their items. A mailbox whose emails nobody has asked for has none, and nothing is written for it.
+//! Keeps emails consistent with their items. A mailbox has no email rows, and none are written,
+//! until its emails are first requested.
 
 mod edit;
 mod events;
@@ -21,7 +22,7 @@ use crate::{
 };
 
 impl Step<'_> {
-    /// [`crate::Request::ChangeEmails`].
+    /// Applies [`crate::Request::ChangeEmails`].
     pub(super) fn change_emails(
         &mut self,
         mailbox: MailboxId,
@@ -56,7 +57,7 @@ impl Step<'_> {
         Ok(EmailNumbers::load(self.db, mailbox)?.unwrap_or_default())
     }
 
-    /// An item has other flags now.
+    /// Updates the email after the flags of its item have changed.
     pub(super) fn email_flagged(
         &self,
         mailbox: &MailboxRow,
@@ -74,7 +75,7 @@ impl Step<'_> {
         self.replace_email(mailbox, &old, &new)
     }
 
-    /// An item is about to be removed and added elsewhere.
+    /// Updates the email before its item is removed and added to another folder.
     pub(super) fn email_moves(
         &self,
         mailbox: &MailboxRow,
@@ -87,7 +88,7 @@ impl Step<'_> {
         self.replace_email(mailbox, &old, &new)
     }
 
-    /// An item is removed.
+    /// Removes the email of an item that is being removed.
     pub(super) fn email_goes(
         &self,
         mailbox: &MailboxRow,
@@ -95,14 +96,15 @@ impl Step<'_> {
         uid: Uid,
     ) -> Result<(), Stop> {
         match EmailRow::of_item(self.db, folder.folder.id, uid)? {
-            // everybody was told when the folder was deleted
+            // The change was already logged when the folder was deleted.
             Some(old) if folder.is_sack() => self.erase_email(&old),
             Some(old) => self.remove_email(mailbox, &old),
             None => Ok(()),
         }
     }
 
-    /// All items of a folder are in a new one now, with their uids.
+    /// Updates the emails after all items of a folder have moved to a new folder under the same
+    /// UIDs.
     pub(super) fn emails_move(
         &self,
         mailbox: &MailboxRow,
@@ -128,14 +130,15 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Erases emails of a folder that is gone, up to a uid.
+    /// Erases the emails of a deleted folder up to the UID `last`.
     pub(super) fn erase_emails(&self, folder: &FolderRow, last: Uid) -> Result<(), Stop> {
         let by = "WHERE folder = ? AND uid <= ?";
         let emails = EmailRow::all(self.db, by, [row(folder), last.into()])?;
         emails.iter().try_for_each(|email| self.erase_email(email))
     }
 
-    /// Erases all that is kept for the emails of a mailbox that is gone, and its trail: the next one may get its number.
+    /// Erases the email data and the audit log of a deleted mailbox, because a new mailbox may
+    /// reuse its row id.
     pub(super) fn forget_emails(&self, mailbox: i64) -> Result<(), Stop> {
         self.drop_uploads(mailbox)?;
         for table in [
@@ -233,7 +236,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Counts an email in (1) or out (-1).
+    /// Adds an email to the folder counters (`by` is 1) or subtracts it (`by` is -1).
     fn count_email(&self, mailbox: &MailboxRow, email: &EmailRow, by: i64) -> Result<(), Stop> {
         let folder = signed(email.folder.0);
         let sql = "SELECT count(*), coalesce(sum(flags & 17 = 0), 0) FROM emails

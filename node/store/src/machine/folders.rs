@@ -1,4 +1,4 @@
-//! Making, renaming and removing folders.
+//! Creates, renames and deletes folders.
 
 use rusqlite::params;
 
@@ -12,13 +12,14 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, purpose_number, signed},
 };
 
-/// Most folders of one mailbox.
+/// The maximum number of folders per mailbox.
 const MAX_FOLDERS: i64 = 10_000;
-/// Most removed folders of one mailbox whose subscription and use are remembered.
+/// The maximum number of deleted folders per mailbox whose subscription and special use are
+/// preserved.
 const MAX_REMEMBERED: i64 = 1_000;
 
 impl Step<'_> {
-    /// [`crate::Request::ChangeFolder`].
+    /// Applies [`crate::Request::ChangeFolder`].
     pub(super) fn change_folder(&mut self, mailbox: MailboxId, change: FolderChange) -> Outcome {
         match change {
             FolderChange::Create { name, purpose } => {
@@ -51,7 +52,7 @@ impl Step<'_> {
         self.check_room(&mailbox)?;
         mailbox.modseq += 1;
         self.add_parents(&mut mailbox, &name)?;
-        // there is one INBOX, and objects have folders of their own
+        // There is only one INBOX, and object folders are created by their own request.
         let is_plain = purpose == FolderUse::Inbox || !purpose.is_mail();
         let purpose = if is_plain { FolderUse::None } else { purpose };
         self.add_folder(&mut mailbox, &name, purpose, false)?;
@@ -79,7 +80,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Adds a folder that is not there yet. The mailbox is saved by the caller.
+    /// Adds a folder that does not exist yet. The caller must save the mailbox.
     pub(super) fn add_folder(
         &self,
         mailbox: &mut MailboxRow,
@@ -121,22 +122,23 @@ impl Step<'_> {
         Ok(FolderId(id))
     }
 
-    /// Keeps what a folder that was just removed leaves behind: a row without UIDVALIDITY, which nobody takes for a folder.
+    /// Preserves the subscription and special use of a deleted folder in a placeholder. Its
+    /// UIDVALIDITY is 0, so it is never treated as a folder.
     fn remember_folder(&self, mailbox: &MailboxRow, folder: &FolderRow) -> Result<(), Stop> {
         let folder = &folder.folder;
         if !folder.subscribed && folder.purpose == FolderUse::None {
             return Ok(());
         }
         self.insert_folder(mailbox, &folder.name, folder.purpose, folder.subscribed, 0)?;
-        // the last ones count
+        // Only the newest placeholders are kept.
         let sql = "DELETE FROM folders WHERE id IN (SELECT id FROM folders
             WHERE mailbox = ? AND uid_validity = 0 ORDER BY id DESC LIMIT -1 OFFSET ?)";
         cached(self.db, sql)?.execute([mailbox.row, MAX_REMEMBERED])?;
         Ok(())
     }
 
-    /// What a folder of this name left behind, to be used by the next one: its subscription, and its use where no other folder has
-    /// that by now.
+    /// Removes the placeholder with this name and returns its subscription and special use for the
+    /// new folder. The special use is dropped if another folder now has it.
     fn recall_folder(&self, mailbox: &MailboxRow, name: &str) -> Result<(bool, FolderUse), Stop> {
         let Some(left) = FolderRow::left_of(self.db, mailbox, name)? else {
             return Ok((false, FolderUse::None));
@@ -203,7 +205,8 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// INBOX stays, its items go (RFC 9051 §6.3.6); they keep their uids, under a new UIDVALIDITY.
+    /// Renames INBOX: the folder stays and its items move (RFC 9051 §6.3.6). They keep their UIDs
+    /// under a new UIDVALIDITY.
     fn rename_inbox(&mut self, mut mailbox: MailboxRow, inbox: FolderRow, to: &str) -> Outcome {
         if below(to, INBOX).is_some() && names::parents(to).any(|parent| parent != INBOX) {
             return Err(Refusal::BadName.into());
@@ -237,7 +240,7 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// Removes a folder; what becomes of its items is up to `erase`.
+    /// Deletes a folder. `erase` decides what happens to its items.
     pub(super) fn remove_folder(
         &mut self,
         mailbox: MailboxId,
@@ -275,7 +278,7 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// Takes a folder away with all that is in it. Usage is the caller's business.
+    /// Erases a folder with all its contents. The caller must update the quota usage.
     pub(super) fn erase_folder(
         &self,
         mailbox: &MailboxRow,
@@ -309,7 +312,7 @@ impl Step<'_> {
         let mailbox = self.mailbox(mailbox)?;
         let folder = match self.folder_named(&mailbox, name) {
             Err(Stop::Refused(Refusal::NoSuchFolder)) => {
-                // a subscription can outlive its folder, until it is given up
+                // A subscription can outlive its folder until the client unsubscribes.
                 let name = names::normal(name).unwrap_or_default();
                 FolderRow::left_of(self.db, &mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?
             }
@@ -317,7 +320,7 @@ impl Step<'_> {
         };
         let left = &folder.folder;
         if !subscribed && !left.is_there() && left.purpose == FolderUse::None {
-            // nothing else is remembered of it
+            // The placeholder has nothing left to preserve.
             cached(self.db, "DELETE FROM folders WHERE id = ?")?.execute([row(&folder)])?;
         } else {
             cached(self.db, "UPDATE folders SET subscribed = ? WHERE id = ?")?
@@ -338,7 +341,8 @@ impl Step<'_> {
     }
 }
 
-/// The rest of a name behind another one, `/` included, if it lies below it.
+/// Returns the rest of `name` after `above`, including the `/`, if `name` is a descendant of
+/// `above`.
 fn below<'a>(name: &'a str, above: &str) -> Option<&'a str> {
     name.strip_prefix(above).filter(|rest| rest.starts_with('/'))
 }

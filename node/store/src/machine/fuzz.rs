@@ -1,4 +1,4 @@
-//! Any bytes as a command of a store that has something in it.
+//! Fuzzes the state machine by applying arbitrary bytes as a command to a populated store.
 
 use std::cell::RefCell;
 
@@ -20,7 +20,7 @@ use crate::{
 const ANNA: MailboxId = MailboxId(Uuid::from_u128(1));
 const BERT: MailboxId = MailboxId(Uuid::from_u128(2));
 
-/// Counts that must agree; each query finds rows where they do not.
+/// Queries that return a row only if the counters or references are inconsistent.
 const INVARIANTS: &[&str] = &[
     "SELECT 1 FROM folders f WHERE
         items <> (SELECT count(*) FROM items WHERE folder = f.id)
@@ -37,11 +37,11 @@ const INVARIANTS: &[&str] = &[
         + (SELECT count(*) FROM uploads WHERE body = b.id)",
     "SELECT 1 FROM items WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM items WHERE folder NOT IN (SELECT id FROM folders)",
-    // those that were discarded have the negative number of their mailbox
+    // A discarded folder has the negated row id of its mailbox.
     "SELECT 1 FROM folders WHERE mailbox > 0 AND mailbox NOT IN (SELECT id FROM mailboxes)",
     "SELECT 1 FROM spool WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM objects WHERE folder NOT IN (SELECT id FROM folders)",
-    // of what arrives, some may follow
+    // In a mailbox that is being imported, an object may follow its item later.
     "SELECT 1 FROM items i JOIN folders f ON f.id = i.folder
         WHERE f.purpose BETWEEN 7 AND 10 AND f.mailbox > 0
         AND f.mailbox NOT IN (SELECT m.id FROM mailboxes m JOIN arrivals a ON m.uuid = a.id)
@@ -53,7 +53,7 @@ thread_local! {
     static STORE: RefCell<Connection> = RefCell::new(furnished().expect("an empty database in memory"));
 }
 
-/// Applies the command and takes it back.
+/// Applies the command, checks the invariants and rolls back.
 pub(crate) fn command(data: &[u8]) {
     if let Ok(command) = Command::decode(data) {
         let encoded = command.encode().expect("what was decoded can be encoded");
@@ -75,7 +75,7 @@ pub(crate) fn command(data: &[u8]) {
     });
 }
 
-/// Panics where counts do not agree.
+/// Panics if an invariant is violated.
 pub(crate) fn check(store: &Connection, name: &str) {
     for sql in INVARIANTS.iter().chain(emails::fuzz::INVARIANTS).chain(bin::fuzz::INVARIANTS) {
         let mut statement = store.prepare_cached(sql).expect("a query");
@@ -83,7 +83,7 @@ pub(crate) fn check(store: &Connection, name: &str) {
     }
 }
 
-/// A database with what [`furniture`] puts there.
+/// Returns a database populated by [`fixture`].
 fn furnished() -> Result<Connection, MachineError> {
     let connection = Connection::open_in_memory()?;
     for step in MIGRATIONS {
@@ -95,7 +95,8 @@ fn furnished() -> Result<Connection, MachineError> {
     Ok(connection)
 }
 
-/// Two mailboxes with folders and items, a message in the spool, and moves under way.
+/// Returns the commands that create two mailboxes with folders and items, a spooled message, and
+/// moves in progress.
 fn furniture() -> Vec<Bytes> {
     let drafts = || "Drafts".to_owned();
     let mut requests = vec![
@@ -120,7 +121,7 @@ fn furniture() -> Vec<Bytes> {
     encoded(requests)
 }
 
-/// Commands that change what [`furniture`] put there: for the fuzzer to begin with.
+/// Returns the seed corpus: commands that modify the data created by [`fixture`].
 pub(crate) fn seeds() -> Vec<Bytes> {
     let (inbox, uids) = (FolderId(1), || UidSet(vec![(1, 2)]));
     let message = || Message(Bytes::from_static(b"Subject: r\r\n\r\nreport"));
@@ -211,7 +212,7 @@ pub(crate) fn seeds() -> Vec<Bytes> {
     requests.extend(moving::fuzz::seeds());
     requests.extend(emails::fuzz::seeds(ANNA));
     requests.extend(bin::fuzz::seeds(ANNA, CALENDAR));
-    // ids that furniture does not have
+    // Use request ids that the fixture does not use.
     encoded(requests).into_iter().map(|bytes| renumbered(&bytes)).collect()
 }
 
@@ -253,7 +254,7 @@ fn encoded(requests: Vec<Request>) -> Vec<Bytes> {
     calls.filter_map(|call| prepare(call).ok()).map(|prepared| prepared.command).collect()
 }
 
-/// The folder that [`furniture`] makes last.
+/// The last folder that [`fixture`] creates.
 const CALENDAR: FolderId = FolderId(16);
 
 fn objects(change: ObjectChange) -> Request {

@@ -1,7 +1,8 @@
-//! The mailbox of a removed user goes to somebody else in the same store, in portions.
+//! Transfers the mailbox of a deleted user to another mailbox in the same store, in batches.
 //!
-//! Each message is in one of the two mailboxes at any time, and its body stays where it is: nothing is lost or there twice, wherever
-//! it stops. INBOX comes last, so that the mailbox takes mail until it is gone.
+//! At any time each message is in exactly one of the two mailboxes, and its body stays in place, so
+//! an interruption neither loses nor duplicates anything. INBOX is transferred last, so that the
+//! mailbox accepts mail until it is deleted.
 
 use rusqlite::params;
 
@@ -17,17 +18,17 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed},
 };
 
-/// Items that one command hands over: others wait for no more than that.
+/// The number of items that one command transfers, which bounds the delay for other requests.
 pub(crate) const PORTION: usize = 500;
-/// Bytes that are kept of a name that has no room below the heir's folder.
+/// The length to which a folder name is truncated if it does not fit below the target folder.
 const SHORT_NAME: usize = 100;
 
 impl Step<'_> {
-    /// [`crate::Request::HandOver`].
+    /// Applies [`crate::Request::TransferMailbox`].
     pub(super) fn hand_over(&mut self, from: MailboxId, to: MailboxId, under: &str) -> Outcome {
         let mut source = self.mailbox(from)?;
         let mut heir = self.mailbox(to)?;
-        // one level, so that there is room for names below it
+        // The target folder must be at the top level, to leave room for the names below it.
         let is_fit = |name: &String| from != to && name != INBOX && !name.contains('/');
         let under = Bounds::OLD.check(under).ok().filter(is_fit);
         let under = under.ok_or(Refusal::BadName)?;
@@ -42,7 +43,7 @@ impl Step<'_> {
         folders.sort_by_key(|folder| folder.folder.name == INBOX);
         for folder in folders {
             let moved = self.hand_over_items(&mut source, &mut heir, folder, &under, room)?;
-            // an empty folder is work, too
+            // An empty folder also costs one unit.
             room = room.saturating_sub(moved + 1);
             if room == 0 {
                 break;
@@ -55,7 +56,8 @@ impl Step<'_> {
             self.events.push(crate::Event::Folders { mailbox: from });
             return Ok(Response::More(true));
         }
-        // what was still on its way to it must not make it anew, where nobody would find it
+        // Mail that is still in transit must not re-create the mailbox, where no user would find
+        // it.
         source.next_validity = NEVER;
         for folder in FolderRow::all(self.db, &source)? {
             self.erase_folder(&source, &folder)?;
@@ -66,7 +68,8 @@ impl Step<'_> {
         Ok(Response::More(false))
     }
 
-    /// Hands over so many items of a folder, and the folder itself with the last one; INBOX stays as long as its mailbox.
+    /// Transfers up to `budget` items of a folder, and erases the folder once it is empty. INBOX
+    /// stays until its mailbox is deleted.
     fn hand_over_items(
         &mut self,
         source: &mut MailboxRow,
@@ -79,7 +82,7 @@ impl Step<'_> {
         let items = self.first_items(&folder, room)?;
         check_uids(&target, items.len())?;
         for item in &items {
-            // the reference goes along; add_item takes a second one
+            // Keep the body referenced during the move. `add_item` takes over this reference.
             self.add_references(item.body, 1)?;
             self.remove_item(source, &mut folder, item)?;
         }
@@ -91,7 +94,7 @@ impl Step<'_> {
             for item in items {
                 let before = item.uid;
                 if target.is_sack() {
-                    // when it was deleted is known by its uid
+                    // Preserve the UID, because the deletion time is looked up by UID.
                     target.folder.uid_next = target.folder.uid_next.max(before);
                 }
                 let uid = self.add_item(heir, &mut target, item)?;
@@ -116,7 +119,8 @@ impl Step<'_> {
         Ok(moved)
     }
 
-    /// The same for a calendar or an address book: it stays one, and people see whose it was.
+    /// Returns the target for a calendar or an address book. It has the same kind, and its display
+    /// name shows the former owner.
     fn heirs_objects(
         &self,
         heir: &mut MailboxRow,
@@ -137,8 +141,8 @@ impl Step<'_> {
         self.any_folder(heir, made)
     }
 
-    /// The folder of the heir that takes the items of this one. Nothing but its name tells what it was for: the heir has an own
-    /// folder for drafts.
+    /// Returns the folder in the transfer target that receives the items of this one. The special
+    /// use is not copied, because the target has its own Drafts and other special folders.
     fn heirs_folder(
         &self,
         heir: &mut MailboxRow,
@@ -165,7 +169,7 @@ impl Step<'_> {
     }
 }
 
-/// The name that the heir has a folder of mail under.
+/// Returns the name that a mail folder has in the transfer target.
 pub(super) fn heirs_name(under: &str, name: &str, id: FolderId) -> String {
     Bounds::OLD.check(&format!("{under}/{name}")).unwrap_or_else(|_| {
         let last = name.rsplit('/').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Adding, flagging, copying, moving and removing items.
+//! Appends, flags, copies, moves and expunges items.
 
 use std::collections::{HashMap, hash_map::Entry};
 
@@ -13,7 +13,7 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, signed},
 };
 
-/// Tombstones of a folder that are remembered; beyond, the older half is forgotten.
+/// The maximum number of tombstones per folder. Beyond it, the older half is pruned.
 const MAX_TOMBSTONES: u64 = 20_000;
 
 impl Step<'_> {
@@ -76,8 +76,8 @@ impl Step<'_> {
         self.check_quota(mailbox, size, items.len() as u64)
     }
 
-    /// [`Self::check_size`] for messages that are in the mailbox already: their bytes are stored once, so what bounds them is how
-    /// often each of them is there.
+    /// Like [`Self::check_items_quota`], for messages that are already in the mailbox. Their bodies
+    /// are stored once, so a mailbox that is over quota is limited by the number of copies instead.
     pub(super) fn check_copies(&self, mailbox: &MailboxRow, items: &[ItemRow]) -> Result<(), Stop> {
         if self.check_size(mailbox, items).is_ok() {
             return Ok(());
@@ -96,8 +96,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Adds an item with the next uid and the mailbox's present modseq; its body is referenced
-    /// already. Folder and mailbox are saved by the caller.
+    /// Adds an item with the next UID at the mailbox's current modseq. The caller has already taken
+    /// a reference to the body and must save the folder and the mailbox.
     pub(super) fn add_item(
         &self,
         mailbox: &mut MailboxRow,
@@ -156,7 +156,7 @@ impl Step<'_> {
         Ok(Response::Flagged { changed, conflicting })
     }
 
-    /// Gives an item other flags as of the mailbox's present modseq. The folder is saved by the caller.
+    /// Sets the flags of an item at the mailbox's current modseq. The caller must save the folder.
     pub(super) fn reflag(
         &self,
         mailbox: &MailboxRow,
@@ -227,14 +227,14 @@ impl Step<'_> {
         self.leaving(&source, &items, Some(&target))?;
         for (item, uid) in items.iter().zip(target.folder.uid_next..) {
             self.email_moves(&mailbox, (folder, item.uid), (target.folder.id, uid))?;
-            // the reference goes along; add_item takes a second one
+            // Keep the body referenced during the move. `add_item` takes over this reference.
             self.add_references(item.body, 1)?;
             self.remove_item(&mut mailbox, &mut source, item)?;
         }
         let gone = UidSet::from_uids(items.iter().map(|item| item.uid));
         self.bury(&mailbox, &mut source, &gone)?;
         source.save(self.db)?;
-        // read again: it may be the same folder
+        // Reload the target, because it may be the same folder as the source.
         let mut target = self.folder(&mailbox, target.folder.id)?;
         for item in items {
             let from = item.uid;
@@ -274,7 +274,8 @@ impl Step<'_> {
         Ok(Response::Expunged { uids: gone, modseq: mailbox.modseq })
     }
 
-    /// Removes an item and its reference. Folder and mailbox are saved by the caller.
+    /// Removes an item and releases its body reference. The caller must save the folder and the
+    /// mailbox.
     pub(super) fn remove_item(
         &self,
         mailbox: &mut MailboxRow,
@@ -290,8 +291,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Remembers uids that are gone as of the mailbox's present modseq. The folder is saved by the
-    /// caller.
+    /// Records expunged UIDs at the mailbox's current modseq. The caller must save the folder.
     pub(super) fn bury(
         &self,
         mailbox: &MailboxRow,
@@ -329,7 +329,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The items of a set that exist, ascending.
+    /// Returns the existing items with the given UIDs in ascending order.
     pub(super) fn select(&self, folder: &FolderRow, uids: &UidSet) -> Result<Vec<ItemRow>, Stop> {
         let sql = format!(
             "SELECT {} FROM items WHERE folder = ?1 AND uid BETWEEN ?2 AND ?3 ORDER BY uid",
@@ -338,7 +338,7 @@ impl Step<'_> {
         self.collect(folder, uids, &sql)
     }
 
-    /// Those of them that have \Deleted.
+    /// Returns the items that have \Deleted, optionally restricted to the given UIDs.
     pub(super) fn select_deleted(
         &self,
         folder: &FolderRow,
@@ -370,7 +370,7 @@ impl Step<'_> {
     }
 }
 
-/// Whether the folder has so many uids left.
+/// Checks that the folder has enough UIDs left for `items` new items.
 pub(super) fn check_uids(folder: &FolderRow, items: usize) -> Result<(), Stop> {
     if u64::from(folder.folder.uid_next) + items as u64 >= u64::from(Uid::MAX) {
         return Err(Refusal::Limit("uids of the folder".into()).into());

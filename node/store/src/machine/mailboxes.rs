@@ -1,4 +1,4 @@
-//! Making and removing mailboxes.
+//! Creates and deletes mailboxes.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -12,7 +12,7 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed, unsigned},
 };
 
-/// Folders that every mailbox begins with, the one that it cannot be without first.
+/// The folders of a new mailbox. INBOX, the only mandatory one, comes first.
 pub(super) const STANDARD: [(&str, FolderUse); 6] = [
     (INBOX, FolderUse::Inbox),
     ("Drafts", FolderUse::Drafts),
@@ -22,25 +22,28 @@ pub(super) const STANDARD: [(&str, FolderUse); 6] = [
     ("Archive", FolderUse::Archive),
 ];
 
-/// UIDVALIDITY that is left for the next mailbox of a removed one's id when there is to be none: somebody else got what was in it.
+/// The next UIDVALIDITY that is stored for a mailbox whose contents were transferred. It prevents
+/// the mailbox from being created again.
 pub(super) const NEVER: u32 = u32::MAX;
 
 impl Step<'_> {
-    /// [`crate::Request::BeginMailbox`].
+    /// Applies [`crate::Request::BeginMailbox`].
     pub(super) fn begin_mailbox(&mut self, id: MailboxId, quota: Quota) -> Outcome {
         if is_coming(self.db, id)? {
-            // what is left of it may be all that there is
+            // The partially imported copy may be the only one left.
             return Err(Refusal::Moving(id).into());
         }
         self.create_mailbox(id, quota, self.present_validity())
     }
 
-    /// A UIDVALIDITY that no earlier mailbox of the same owner had, in whatever store it was (RFC 9051 §2.3.1.1).
+    /// Returns a UIDVALIDITY that no earlier mailbox of the same owner has used in any store
+    /// (RFC 9051 §2.3.1.1).
     pub(super) fn present_validity(&self) -> u32 {
         u32::try_from(self.at.0 / 1000).unwrap_or(u32::MAX / 2).max(1)
     }
 
-    /// The folders of a new one have UIDVALIDITYs from `validity` on.
+    /// Creates a mailbox, or updates the quota of an existing one. The UIDVALIDITY values of a new
+    /// mailbox start at `validity` or above.
     pub(super) fn create_mailbox(&mut self, id: MailboxId, quota: Quota, validity: u32) -> Outcome {
         let (bytes, items) = (quota.bytes.map(signed), quota.items.map(signed));
         if let Some(mailbox) = MailboxRow::load(self.db, id)? {
@@ -88,7 +91,8 @@ impl Step<'_> {
         Ok(cached(self.db, sql)?.exists(params![id.0.as_bytes(), NEVER])?)
     }
 
-    /// Where a mailbox of this id left off, if there was one: a UIDVALIDITY is never used twice.
+    /// Removes and returns the next UIDVALIDITY and the modseq of a deleted mailbox with this id,
+    /// so that a UIDVALIDITY is never reused.
     pub(super) fn left_behind(&self, id: MailboxId) -> Result<Option<(u32, u64)>, Stop> {
         Ok(cached(
             self.db,
@@ -108,7 +112,7 @@ impl Step<'_> {
         self.mailbox_is_gone(&mailbox)
     }
 
-    /// What there is to do when a mailbox was removed.
+    /// Completes the deletion of a mailbox: aborts its move, saves its counters and emits an event.
     pub(super) fn mailbox_is_gone(&mut self, mailbox: &MailboxRow) -> Outcome {
         let id = mailbox.id;
         self.abandon_removed(id)?;

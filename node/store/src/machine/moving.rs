@@ -1,7 +1,7 @@
-//! A mailbox that leaves the store. What it does at the store that it goes to is in [`arriving`].
+//! The source side of a mailbox move. The target side is in [`target`].
 //!
-//! A mailbox that has left lies under the hidden name of its move until it is erased, so that nothing
-//! finds it by its own name.
+//! A mailbox that has been moved is stored under the hidden id of its move until it is erased, so
+//! that it cannot be found by its own id.
 
 mod arriving;
 pub(crate) mod digest;
@@ -24,10 +24,10 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed, unsigned},
 };
 
-/// Moves that are over are remembered for so long, so that a driver that comes late is refused.
+/// Finished moves are retained for this long, so that a stale driver is refused.
 const REMEMBERED: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// States in the database, by their position.
+/// The states, indexed by their value in the database.
 const STATES: [DepartureState; 7] = [
     DepartureState::Leaving,
     DepartureState::Frozen,
@@ -87,7 +87,7 @@ impl Step<'_> {
 
     fn abandon(&mut self, id: MoveId) -> Outcome {
         let Some(known) = departure(self.db, id)? else {
-            // a driver that comes late must find that it is over
+            // Record the move as closed, so that a stale driver cannot start it.
             let (mailbox, to) = (id.hidden(), GroupId(0));
             return self.put_departure(Departure {
                 id,
@@ -145,7 +145,8 @@ impl Step<'_> {
         Ok(Response::More(more))
     }
 
-    /// The owner removed the mailbox while it was on its way: what has arrived is to go as well.
+    /// Aborts the move of a mailbox that was deleted, so that the partial copy in the target is
+    /// removed too.
     pub(super) fn abandon_removed(&mut self, mailbox: MailboxId) -> Result<(), Stop> {
         if let Some(open) = open_departure(self.db, mailbox)? {
             self.put_departure(Departure { state: DepartureState::Abandoned, ..open })?;
@@ -182,7 +183,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Removes up to [`MoveStep::ERASED`] items of a hidden mailbox, and with the last one all the rest.
+    /// Erases up to [`MoveStep::ERASE_BATCH_SIZE`] items of a hidden mailbox, and the mailbox
+    /// itself once it is empty. Returns whether more remains.
     fn erase_some(&self, hidden: MailboxId) -> Result<bool, Stop> {
         let Some(mut mailbox) = MailboxRow::load(self.db, hidden)? else { return Ok(false) };
         let mut room = MoveStep::ERASED;
@@ -227,7 +229,7 @@ impl Step<'_> {
     }
 }
 
-/// Number and size of the items of a mailbox that changed after a modseq.
+/// Returns the number and total size of the items that changed after a modseq.
 fn changed_since(db: &Connection, mailbox: &MailboxRow, since: u64) -> Result<(u64, u64), Stop> {
     let mut sum = (0, 0);
     let mut statement = cached(
@@ -245,7 +247,7 @@ fn changed_since(db: &Connection, mailbox: &MailboxRow, since: u64) -> Result<(u
     Ok(sum)
 }
 
-/// A move out of this store.
+/// Loads an outgoing move.
 pub(crate) fn departure(db: &Connection, id: MoveId) -> rusqlite::Result<Option<Departure>> {
     cached(db, &format!("SELECT {COLUMNS} FROM departures WHERE id = ?"))?
         .query_row([id.0.to_be_bytes()], read)
@@ -257,13 +259,14 @@ fn open_departure(db: &Connection, mailbox: MailboxId) -> rusqlite::Result<Optio
     cached(db, &sql)?.query_row([mailbox.0.as_bytes()], read).optional()
 }
 
-/// Moves out of this store that are not finished.
+/// Returns the unfinished outgoing moves.
 pub(crate) fn open_departures(db: &Connection) -> rusqlite::Result<Vec<Departure>> {
     let sql = format!("SELECT {COLUMNS} FROM departures WHERE state < 4 ORDER BY id");
     cached(db, &sql)?.query_map([], read)?.collect()
 }
 
-/// Why there is no mailbox of this name: it never was here, it is elsewhere, or it is about to come.
+/// Returns the refusal for a mailbox that is not in this store: it is being imported, it has moved
+/// away, or it does not exist.
 pub(crate) fn absent(db: &Connection, mailbox: MailboxId) -> Result<Refusal, Stop> {
     if arriving::is_arriving(db, mailbox)? {
         return Ok(Refusal::Moving(mailbox));
@@ -292,13 +295,13 @@ fn read(row: &Row<'_>) -> rusqlite::Result<Departure> {
     })
 }
 
-/// When a move is remembered from.
+/// Converts the time from which a move's retention period runs.
 fn stamp(at: Timestamp) -> i64 {
     signed(at.0)
 }
 
-/// Stores number their folders and objects from different beginnings, so that each keeps its id for ever,
-/// wherever its mailbox goes: who has a folder open need not notice.
+/// Initialises the folder and object id counters. Each store allocates from a different base, so
+/// that ids never change when a mailbox moves and sessions with an open folder are unaffected.
 pub(super) fn number_folders(db: &Connection, store: GroupId) -> rusqlite::Result<()> {
     let begin = store.0.saturating_sub(1) << 32;
     if begin > 0 {

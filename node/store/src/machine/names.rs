@@ -1,28 +1,30 @@
-//! Folder names: levels separated by `/`, Unicode.
+//! Validates folder names, which are Unicode with `/` as the hierarchy separator.
 
 use crate::Refusal;
 
-/// The name that needs no creating.
+/// The name of the folder that always exists.
 pub(crate) const INBOX: &str = "INBOX";
-/// Longest level in bytes.
+/// The maximum length of one hierarchy level.
 const MAX_LEVEL: usize = 255;
 
-/// How long and deep a new name may be.
+/// The limits on the length and depth of a new folder name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
     bytes: usize,
     levels: usize,
-    /// Whether a refusal says what is too much; requests of old levels have one answer for all.
+    /// Whether a refusal names the exceeded limit. Legacy requests return the same refusal in every
+    /// case.
     explains: bool,
 }
 
 impl Bounds {
-    /// Of requests that programs knew before level 7.
+    /// The limits for requests that predate level 7.
     pub(crate) const OLD: Self = Self { bytes: 1000, levels: 16, explains: false };
-    /// Of [`crate::Request::ChangeFolder`]: no tree of people is so deep.
+    /// The limits for [`crate::Request::ChangeFolder`], which exceed any realistic folder
+    /// hierarchy.
     pub(crate) const NOW: Self = Self { bytes: 2000, levels: 64, explains: true };
 
-    /// A new name as it is stored.
+    /// Validates a new name and returns its stored form.
     pub(crate) fn check(self, name: &str) -> Result<String, Refusal> {
         let refuse = |text: String| match self.explains {
             true => Err(Refusal::Limit(text)),
@@ -41,7 +43,8 @@ impl Bounds {
     }
 }
 
-/// The name as it is stored: INBOX as the first level in capitals. `None` if no folder is called so.
+/// Returns the stored form of a name, with a leading INBOX in upper case, or `None` if the name is
+/// invalid.
 pub(crate) fn normal(name: &str) -> Option<String> {
     let allowed = |level: &str| {
         !level.is_empty() && level.len() <= MAX_LEVEL && !level.chars().any(char::is_control)
@@ -56,7 +59,7 @@ pub(crate) fn normal(name: &str) -> Option<String> {
     }
 }
 
-/// All folders above a name, the highest first.
+/// Returns the names of all ancestors of a folder, starting at the top level.
 pub(crate) fn parents(name: &str) -> impl DoubleEndedIterator<Item = &str> {
     name.match_indices('/').map(|(at, _)| name.get(..at).unwrap_or_default())
 }

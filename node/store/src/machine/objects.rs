@@ -1,4 +1,4 @@
-//! Changing events, tasks, notes and contacts.
+//! Creates, updates and deletes events, tasks, notes and contacts.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -11,14 +11,15 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, signed},
 };
 
-/// Longest name of an object or of a folder in bytes.
+/// The maximum length of an object or folder name in bytes.
 const MAX_NAME: usize = 255;
-/// Longest UID in bytes.
+/// The maximum length of a UID in bytes.
 const MAX_IDENT: usize = 2000;
-/// Most messages that go out with one change.
+/// The maximum number of messages that are sent with one change.
 const MAX_MAIL: usize = 200;
 
-/// Name of a folder in the database. No folder of mail can be called so: its first level is empty.
+/// Returns the database name of an object folder. Its first level is empty, so it cannot collide
+/// with a mail folder.
 pub(super) fn folder_name(purpose: FolderUse, slug: &str) -> Result<String, Refusal> {
     let root = match purpose {
         FolderUse::Contacts => "card",
@@ -31,7 +32,7 @@ pub(super) fn folder_name(purpose: FolderUse, slug: &str) -> Result<String, Refu
     }
 }
 
-/// Whether a folder of a kind can have this name.
+/// Returns whether the name is valid for a folder of this kind.
 pub(super) fn is_folder_name(purpose: FolderUse, name: &str) -> bool {
     if purpose == FolderUse::Bin {
         return name.starts_with(crate::rows::sack::ROOT);
@@ -46,7 +47,7 @@ fn checked(name: &str) -> Result<&str, Refusal> {
     fits.then_some(name).ok_or(Refusal::BadName)
 }
 
-/// An object that is there, with its item.
+/// An object that has not been deleted, with its item.
 struct There {
     row: ObjectRow,
     item: ItemRow,
@@ -106,7 +107,7 @@ impl Step<'_> {
         }
     }
 
-    /// A folder of objects.
+    /// Loads an object folder.
     fn objects(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
         let found = self.any_folder(mailbox, id)?;
         let is_it = !found.folder.purpose.is_mail() && !found.is_sack() && found.folder.is_there();
@@ -182,7 +183,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// What has this name, removed or not.
+    /// Loads the object or tombstone with this name.
     fn named(&self, folder: &FolderRow, name: &str) -> Result<Option<ObjectRow>, Stop> {
         let sql =
             format!("SELECT {} FROM objects o WHERE folder = ? AND name = ?", object::COLUMNS);
@@ -207,7 +208,7 @@ impl Step<'_> {
         if holds { Ok(()) } else { Err(Refusal::Changed.into()) }
     }
 
-    /// Whether no other object of the folder has this UID.
+    /// Checks that no other object in the folder has this UID.
     fn check_ident(&self, folder: &FolderRow, ident: &str, name: &str) -> Result<(), Stop> {
         let sql =
             "SELECT name FROM objects WHERE folder = ? AND ident = ? AND uid > 0 AND name <> ?";
@@ -293,7 +294,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Removes it as of the mailbox's present modseq. Folder and mailbox are saved by the caller.
+    /// Deletes an object at the mailbox's current modseq. The caller must save the folder and the
+    /// mailbox.
     fn bury_object(
         &mut self,
         mailbox: &mut MailboxRow,
@@ -318,7 +320,7 @@ impl Step<'_> {
         let target = self.objects(&mailbox, to)?;
         let row = self.named(&source, name)?.ok_or(Refusal::NotFound)?;
         let mut moved = self.there(&source, row)?.ok_or(Refusal::NotFound)?;
-        // no device has it where it goes
+        // No device has a copy of the object in the target folder.
         (moved.row.made_by, moved.row.changed_by) = (None, None);
         self.check(only, &source, Some(&moved))?;
         if (from, name) == (to, new_name) {
@@ -329,7 +331,7 @@ impl Step<'_> {
         if replaced.is_some() && !replace {
             return Err(Refusal::Changed.into());
         }
-        // its old name does not count within the same folder
+        // Within the same folder, the object's old name is not a conflict.
         let own = if from == to { name } else { new_name };
         let same = replaced.as_ref().is_some_and(|r| r.row.facts.ident == moved.row.facts.ident);
         if !same {
@@ -344,12 +346,13 @@ impl Step<'_> {
             folder.save(self.db)?;
             source = self.objects(&mailbox, from)?;
         }
-        // the reference goes along; add_item takes a second one
+        // Keep the body referenced during the move. `add_item` takes over this reference.
         self.add_references(moved.item.body, 1)?;
         self.remove_item(&mut mailbox, &mut source, &moved.item)?;
         self.bury(&mailbox, &mut source, &UidSet(vec![(moved.item.uid, moved.item.uid)]))?;
         source.save(self.db)?;
-        // whoever follows the old folder has to hear that it went, and the object keeps its id
+        // Clients that synchronise the source folder must see a deletion. The object keeps its id,
+        // so the tombstone gets a new one.
         let left = ObjectRow {
             id: ObjectId(self.next("object")?),
             uid: 0,

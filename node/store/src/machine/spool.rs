@@ -1,4 +1,4 @@
-//! Accepting messages, and what becomes of those that go further.
+//! Accepts messages for local delivery and maintains the spool.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed},
 };
 
-/// A copy within a mailbox, with its flags as they are stored.
+/// One copy of a message in a mailbox, with its flags in stored form.
 #[derive(Clone, Debug)]
 pub(super) struct Copy {
     place: Place,
@@ -27,16 +27,16 @@ impl Copy {
     const INBOX: Self = Self { place: Place::Use(FolderUse::Inbox), system: 0, keywords: None };
 }
 
-/// Mailboxes with the copies that they get.
+/// The copies that each mailbox receives.
 pub(super) type Copies = BTreeMap<MailboxId, Vec<Copy>>;
 
-/// A mailbox with the folders that get a copy, each once.
+/// A mailbox with the distinct folders that receive a copy.
 struct Places {
     mailbox: MailboxRow,
     copies: Vec<(FolderRow, Copy)>,
 }
 
-/// Who gets a message.
+/// The validated recipients of a message.
 struct Recipients {
     delivery: Option<DeliveryId>,
     local: Vec<Places>,
@@ -85,7 +85,8 @@ impl Step<'_> {
         Ok(Response::Accepted { spool })
     }
 
-    /// The folders that get a copy; INBOX instead of those that are not there.
+    /// Resolves the folders that receive a copy, and falls back to INBOX for those that do not
+    /// exist.
     fn places(&self, mailbox: MailboxId, copies: Vec<Copy>) -> Result<Places, Stop> {
         let mailbox = self.mailbox(mailbox)?;
         let mut found: Vec<(FolderRow, Copy)> = Vec::with_capacity(copies.len());
@@ -104,7 +105,7 @@ impl Step<'_> {
         Ok(Places { mailbox, copies: found })
     }
 
-    /// Puts a message where it goes. Everything has been checked.
+    /// Stores a message in its folders and in the spool. The caller has performed all checks.
     fn hand_out(
         &mut self,
         envelope: Envelope,
@@ -149,7 +150,7 @@ impl Step<'_> {
         self.enqueue(delivery, &envelope, relay, body_row).map(Some)
     }
 
-    /// Makes an entry of the spool, which takes over one reference to the body.
+    /// Creates a spool entry, which takes over one reference to the body.
     pub(super) fn enqueue(
         &mut self,
         delivery: Option<DeliveryId>,
@@ -187,7 +188,7 @@ impl Step<'_> {
         Ok(SpoolId(id))
     }
 
-    /// Messages that go out with a change of something else.
+    /// Spools the messages that are sent atomically with another change.
     pub(super) fn send_along(
         &mut self,
         mail: Vec<Outgoing>,
@@ -229,7 +230,8 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// A mailbox that is on its way gets the report later, with the whole update; one that is elsewhere, there.
+    /// Refuses the whole update if a DSN recipient's mailbox is being moved or has moved, so that
+    /// the DSN is delivered later or in the other store.
     fn check_report(&self, report: Option<&Report>) -> Result<(), Stop> {
         for mailbox in report.map(|report| distinct(&report.local)).unwrap_or_default() {
             match self.mailbox(mailbox) {
@@ -241,8 +243,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// A report must not fail the update that it comes with: it goes into full mailboxes too, and a
-    /// mailbox that is gone gets none.
+    /// Delivers a DSN. It must not fail the update that carries it, so the quota is ignored and
+    /// deleted mailboxes are skipped.
     fn send_report(&mut self, report: Report, body: &NewBody) -> Result<(), Stop> {
         let mut local = Vec::new();
         for mailbox in distinct(&report.local) {
@@ -299,7 +301,8 @@ impl Step<'_> {
     }
 }
 
-/// Stores number their entries from different beginnings ([`SpoolId::beginning`]).
+/// Initialises the spool id counter. Each store allocates from a different base
+/// ([`SpoolId::base`]).
 pub(super) fn number(db: &Connection, store: GroupId) -> rusqlite::Result<()> {
     let begin = SpoolId::beginning(store);
     if begin > SpoolId(0) {
@@ -326,7 +329,7 @@ fn distinct(local: &[LocalRecipient]) -> BTreeSet<MailboxId> {
     local.iter().map(|recipient| recipient.mailbox).collect()
 }
 
-/// The recipients that are left after an attempt.
+/// Applies the outcomes of a delivery attempt and returns the recipients that remain.
 fn settle(
     mut recipients: Vec<SpoolRecipient>,
     outcomes: Vec<(String, SpoolOutcome)>,

@@ -1,4 +1,4 @@
-//! Submissions: held, let go or called back, each in one step.
+//! Holds, releases and cancels submissions, each in a single command.
 
 use posthouse_cluster::Timestamp;
 use rusqlite::{Connection, OptionalExtension, Params, Row, params};
@@ -12,13 +12,13 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-/// Most that are told to be due at once, and most old ones that one command removes.
+/// The maximum number of due submissions in one response, and of expired submissions that one
+/// command removes.
 const PORTION: u32 = 100;
 
-/// What is held.
+/// The envelope and recipients of a held submission.
 type Parcel = (Envelope, Vec<RelayRecipient>);
 
-/// As the database has it.
 const fn number(status: UndoStatus) -> u8 {
     match status {
         UndoStatus::Pending => 0,
@@ -61,7 +61,7 @@ fn select(
     Ok(statement.query_map(values, read)?.collect::<Result<_, _>>()?)
 }
 
-/// Answers [`crate::Request::Submissions`].
+/// Executes [`crate::Request::Submissions`].
 pub(crate) fn submissions(db: &Connection, which: &WhichSubmissions) -> Outcome {
     let found = match which {
         WhichSubmissions::Of { owner, key, notes } => {
@@ -118,13 +118,14 @@ impl Step<'_> {
         Ok(found.pop().ok_or(Refusal::NotFound)?)
     }
 
-    /// The number of this change. Whoever watches the mailbox looks again.
+    /// Allocates the number of this change and notifies the watchers of the mailbox.
     fn touch_submissions(&mut self, owner: MailboxId) -> Result<i64, Stop> {
         self.events.push(Event::Folders { mailbox: owner });
         Ok(signed(self.next("submission")?))
     }
 
-    /// The id of the new one, or of the one that this repeats.
+    /// Adds a submission and returns its id, or the id of the earlier submission that it
+    /// duplicates.
     fn add_submission(
         &mut self,
         id: DeliveryId,
@@ -175,7 +176,7 @@ impl Step<'_> {
         Ok(id)
     }
 
-    /// What is held counts for no quota.
+    /// Checks the limits on held submissions, which are exempt from the mailbox quota.
     fn check_pending(&self, owner: MailboxId, body: &NewBody) -> Result<(), Stop> {
         let (count, bytes): (u32, i64) = cached(
             self.db,
@@ -206,7 +207,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Its message goes into the spool, or away.
+    /// Ends the hold on a submission by spooling or discarding its message.
     fn end_holding(&mut self, held: &Submission, status: UndoStatus) -> Result<(), Stop> {
         let id = held.id.0.to_be_bytes();
         let (body, parcel): (i64, Vec<u8>) =

@@ -1,8 +1,8 @@
-//! Folders that were removed, and are erased in portions: one command for hundreds of thousands of items would hold up everybody else
-//! in the store.
+//! Erases deleted folders in batches. A single command for hundreds of thousands of items would
+//! block all other requests to the store.
 //!
-//! A discarded folder belongs to the negative number of its mailbox. So nobody finds it, and it is still known whose references to
-//! bodies its items hold.
+//! A discarded folder is assigned to the negated row id of its mailbox. This hides the folder while
+//! preserving which mailbox its body references belong to.
 
 use rusqlite::{Connection, params};
 
@@ -12,17 +12,17 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached},
 };
 
-/// Items that one command erases: others wait for no more than that.
+/// The number of items that one command erases, which bounds the delay for other requests.
 pub(crate) const PORTION: usize = 500;
 
 impl Step<'_> {
-    /// Takes a folder away; its items go later. Usage is the caller's business.
+    /// Hides a folder, whose items are erased later. The caller must update the quota usage.
     pub(super) fn discard_folder(
         &self,
         mailbox: &MailboxRow,
         folder: &FolderRow,
     ) -> Result<(), Stop> {
-        // several may have had the same name
+        // The id replaces the name, because several discarded folders may have had the same name.
         cached(
             self.db,
             "UPDATE folders SET mailbox = -mailbox, name = id WHERE id = ? AND mailbox = ?",
@@ -31,13 +31,13 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Request::DiscardMailbox`].
+    /// Applies [`crate::Request::DiscardMailbox`].
     pub(super) fn discard_mailbox(&mut self, id: MailboxId) -> Outcome {
         let mailbox = self.mailbox(id)?;
         for folder in FolderRow::all(self.db, &mailbox)? {
             self.discard_folder(&mailbox, &folder)?;
         }
-        // its number must not be given to another one before its folders are erased
+        // Keep the row, so that its id is not reused before the folders are erased.
         cached(
             self.db,
             "UPDATE mailboxes SET uuid = ?, used_bytes = 0, used_items = 0 WHERE id = ?",
@@ -46,7 +46,7 @@ impl Step<'_> {
         self.mailbox_is_gone(&mailbox)
     }
 
-    /// [`crate::Request::Sweep`].
+    /// Applies [`crate::Request::Sweep`].
     pub(super) fn sweep(&mut self) -> Outcome {
         self.drop_old_uploads()?;
         let mut room = PORTION;
@@ -72,7 +72,7 @@ impl Step<'_> {
         Ok(Response::More(is_swept(self.db).map(|swept| !swept)?))
     }
 
-    /// Erases a folder without items, and its mailbox with the last one.
+    /// Erases an empty discarded folder, and its discarded mailbox if this was the last folder.
     fn erase_discarded(&self, owner: i64, folder: &FolderRow) -> Result<(), Stop> {
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
@@ -95,12 +95,12 @@ impl Step<'_> {
     }
 }
 
-/// Name of a mailbox that was discarded: no account has such an id.
+/// Returns the id of a discarded mailbox. No account has such an id.
 fn discarded(mailbox: i64) -> [u8; 16] {
     (u128::MAX << 64 | u128::from(mailbox.unsigned_abs())).to_be_bytes()
 }
 
-/// Whether nothing is left of what was discarded.
+/// Returns whether all discarded folders have been erased.
 pub(crate) fn is_swept(db: &Connection) -> rusqlite::Result<bool> {
     Ok(!cached(db, "SELECT 1 FROM folders WHERE mailbox < 0 LIMIT 1")?.exists([])?)
 }

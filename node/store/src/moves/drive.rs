@@ -1,5 +1,5 @@
-//! Driving one move from wherever it is to its end. Everything that it needs to know is in the two stores and
-//! the directory, so that it may stop at any step and another driver goes on.
+//! Drives one move from its current step to its end. All state is in the two stores and the
+//! directory, so a driver may stop at any step and another can resume.
 
 use std::{
     sync::{
@@ -20,26 +20,27 @@ use super::{
 };
 use crate::Response;
 
-/// With so much left, the mailbox is frozen for the last round.
+/// The number of remaining items at which the mailbox is frozen for the final round.
 const LAST_ITEMS: u64 = 200;
-/// Bytes of these.
+/// The corresponding limit on the size of these items.
 const LAST_BYTES: u64 = 4 << 20;
-/// After so many rounds that did not come to an end, each further one allows twice as much to be left.
+/// After this many rounds without convergence, each further round doubles the limits for the final
+/// round.
 const PATIENT_ROUNDS: u32 = 10;
-/// Most doublings.
 const MAX_DOUBLINGS: u32 = 8;
-/// Times that a driver looks again where the move is, before it waits.
+/// The number of times that a driver rereads the status of the move before it backs off.
 const LOOKS: u32 = 8;
 
-/// How fast a move may copy.
+/// The limit on the copy rate of moves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pace {
-    /// Bytes of bodies per second; `None` as fast as it goes.
+    /// The limit in body bytes per second. `None` means unlimited.
     pub bytes_per_second: Option<u64>,
 }
 
 impl Pace {
-    /// Sleeps until so many bytes more are not too many. Moves that share `next` share the rate.
+    /// Sleeps until `bytes` more bytes are within the limit. Moves that share a `schedule` share
+    /// the limit.
     pub(super) async fn wait(self, link: &Link, next: &Next, bytes: u64) {
         let Some(rate) = self.bytes_per_second.filter(|rate| *rate > 0) else { return };
         let now = link.now();
@@ -54,23 +55,24 @@ impl Pace {
     }
 }
 
-/// When the next bytes may be copied.
+/// The earliest time at which the next bytes may be copied.
 #[derive(Clone, Default)]
 pub(super) struct Next(Arc<Mutex<Duration>>);
 
 /// How a move ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveEnd {
-    /// The mailbox is in the new store.
+    /// The mailbox is in the target store.
     Moved,
-    /// It is where it was.
+    /// The move ended without a switch.
     Stayed,
 }
 
-/// Why a driver stops before the end. It may begin again, here or elsewhere.
+/// An error that stops a driver before the move ends. The move can be resumed on this or another
+/// node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MoveError {
-    /// A store or the directory cannot be reached, or somebody else drives.
+    /// A store or the directory is unreachable, or another driver is running the move.
     #[error("{0}")]
     Later(String),
 }
@@ -80,14 +82,15 @@ pub struct Driver {
     pub(super) link: Link,
     pace: Pace,
     next: Next,
-    /// When this driver froze the mailbox.
+    /// The time at which this driver froze the mailbox.
     froze: Mutex<Option<Duration>>,
-    /// This driver has found both sides equal after that.
+    /// This driver has verified that both copies match since the mailbox was frozen.
     compared: AtomicBool,
 }
 
 impl Driver {
-    /// For a move whose source is led by this node as long as `mine` says so.
+    /// Creates a driver, which runs as long as `is_owner` reports that this node leads the source
+    /// store.
     pub fn new(
         env: Environment,
         places: Arc<dyn Places>,
@@ -103,13 +106,13 @@ impl Driver {
         Self { link, pace, next: Next::default(), froze: Mutex::new(None), compared }
     }
 
-    /// Shares its rate with others.
+    /// Makes the driver share its rate limit with other drivers.
     pub(super) fn sharing(mut self, next: Next) -> Self {
         self.next = next;
         self
     }
 
-    /// How far it is; kept up to date while it is driven.
+    /// Returns the progress, which is updated while the driver runs.
     pub fn progress(&self) -> Arc<Mutex<Progress>> {
         self.link.progress.clone()
     }
@@ -138,7 +141,8 @@ impl Driver {
             standing = match halt {
                 Halt::Later(why) => return self.later(why),
                 Halt::Again => self.link.ledger.standing(self.link.wish.id),
-                // nobody wants it to end: that would throw away what is left
+                // With a lost store the move must not be aborted, because that would discard the
+                // remaining copy.
                 Halt::Never(why) if is_bereft => return self.later(why),
                 Halt::Refused(refusal) if is_bereft => return self.later(refusal.to_string()),
                 Halt::Never(why) => self.give_up(&mut reason, why).await?,
@@ -181,7 +185,7 @@ impl Driver {
         }
     }
 
-    /// From a wish to the point at which the mailbox changes its store.
+    /// Runs a requested move up to the point at which the mailbox switches stores.
     async fn carry_over(&self) -> Result<Standing, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let leave = MoveStep::Leave { mailbox: wish.mailbox, id: wish.id, to: wish.to };
@@ -189,7 +193,7 @@ impl Driver {
             DepartureState::Leaving => false,
             DepartureState::Frozen => true,
             DepartureState::Parted | DepartureState::Gone => return self.remind().await,
-            // it is over, and this node has not heard of it
+            // The move has finished, but this node's view of the directory is stale.
             _ => return link.mark(Mark::Running).await.and_then(known_again),
         };
         if !frozen {
@@ -211,7 +215,7 @@ impl Driver {
             if carried.items > items || carried.bytes > bytes {
                 continue;
             }
-            // what is equal now need not be compared while the mailbox waits
+            // Folders that match now need not be compared while the mailbox is frozen.
             carrier.verify().await?;
             let standing = link.mark(Mark::Switching).await?;
             if standing != Standing::Wanted {
@@ -223,7 +227,9 @@ impl Driver {
         self.switch(carrier).await
     }
 
-    /// A mailbox parts only after the directory has named the new store. If it does not do so now, it was recovered without its last changes.
+    /// Repeats the transitions of a move that the source has already detached. A mailbox is
+    /// detached only after the directory names the target, so the directory must have been
+    /// recovered without its latest changes.
     async fn remind(&self) -> Result<Standing, Halt> {
         for mark in [Mark::Running, Mark::Switching] {
             let standing = self.link.mark(mark).await?;
@@ -242,7 +248,7 @@ impl Driver {
         Ok(self.link.depart(step).await?.state == DepartureState::Frozen)
     }
 
-    /// The last round, the comparison, and the mark that makes it true.
+    /// Runs the final round, verifies the copy and commits the switch in the directory.
     async fn switch(&self, mut carrier: Carrier<'_>) -> Result<Standing, Halt> {
         self.link.note(|progress| progress.phase = Phase::Switching);
         carrier.frozen = true;
@@ -250,7 +256,7 @@ impl Driver {
         carrier.verify().await?;
         self.compared.store(true, Ordering::SeqCst);
         match self.link.mark(Mark::Moved).await? {
-            // another driver marked it as running
+            // Another driver has reset the move to running.
             Standing::Wanted => {
                 self.link.mark(Mark::Switching).await?;
                 self.link.mark(Mark::Moved).await
@@ -259,7 +265,8 @@ impl Driver {
         }
     }
 
-    /// The directory names the new store: the old one answers no more, then the new one begins.
+    /// Completes a move that the directory has committed: the source stops serving the mailbox, and
+    /// then the target starts.
     async fn finish(&self) -> Result<Then, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let id = wish.id;
@@ -279,7 +286,8 @@ impl Driver {
         Ok(Then::End(MoveEnd::Moved))
     }
 
-    /// Whether the mailbox has left the target since, or its owner was removed: what the source has, which was away all the time, is old.
+    /// Returns whether the source's copy is obsolete because, while the source was unavailable, the
+    /// mailbox has left the target or its owner was deleted.
     async fn is_outdated(&self) -> Result<bool, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let home = link.ledger.home(wish.mailbox);
@@ -296,14 +304,14 @@ impl Driver {
             Ok(Exported::Arrival(there)) => {
                 Ok(home.is_some() && there.state != ArrivalState::Active)
             }
-            // after a while the target forgets moves that are over
+            // The target prunes finished moves after a while.
             Err(Halt::Again) => Ok(true),
             Err(halt) => Err(halt),
             Ok(_) => Err(Halt::Again),
         }
     }
 
-    /// Removes what is left of a mailbox that has moved on from the target.
+    /// Erases the remains of a mailbox that has since moved on from the target.
     async fn forget_source(&self) -> Result<Then, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let (mailbox, id) = (wish.mailbox, wish.id);
@@ -318,7 +326,7 @@ impl Driver {
         Ok(Then::End(MoveEnd::Moved))
     }
 
-    /// Removes everything that the source has.
+    /// Erases the source's entire copy.
     pub(super) async fn clear_source(&self) -> Result<(), Halt> {
         let (link, id) = (&self.link, self.link.wish.id);
         self.stop_source().await?;
@@ -326,7 +334,8 @@ impl Driver {
         link.clear(link.wish.from, MoveStep::Erase { id }).await
     }
 
-    /// Removes what is left in the old store, as long as the new one answers: if that is lost, this is the last copy.
+    /// Erases the source's copy, but only while the target responds. If the target is lost, this is
+    /// the last copy.
     async fn erase(&self) -> Result<(), Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let id = wish.id;
@@ -344,8 +353,9 @@ impl Driver {
         }
     }
 
-    /// Brings both stores to where they were when the directory got the new one. They are there already, unless an administrator has since let
-    /// a replica of one go on that lacks the last moments.
+    /// Brings both stores to the state that they had when the directory committed the switch. This
+    /// is needed only if an administrator has since recovered one of them from a replica that
+    /// lacked the latest changes.
     async fn catch_up(&self) -> Result<(), Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let (mailbox, id, from) = (wish.mailbox, wish.id, wish.from);
@@ -356,7 +366,7 @@ impl Driver {
         };
         match link.step(wish.to, MoveStep::Arrive { mailbox, id, from }).await {
             Ok(_) => {}
-            // it is in use there
+            // The mailbox is already active in the target.
             Err(Halt::Again) => return Ok(()),
             Err(halt) => return Err(halt),
         }
@@ -373,7 +383,7 @@ impl Driver {
         Ok(())
     }
 
-    /// The source lets nothing be changed any more, if it still had the mailbox.
+    /// Freezes the mailbox in the source if it is still writable there.
     async fn stop_source(&self) -> Result<DepartureState, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let (mailbox, id) = (wish.mailbox, wish.id);
@@ -387,14 +397,15 @@ impl Driver {
     }
 
     fn note_frozen(&self) {
-        // another driver may have frozen it
+        // Another driver may have frozen the mailbox.
         let Some(since) = self.froze.lock().take() else { return };
         let frozen = self.link.now().saturating_sub(since);
         metrics::histogram!("posthouse_store_move_frozen_seconds").record(frozen);
         self.link.note(|progress| progress.frozen = Some(frozen));
     }
 
-    /// The mailbox stays: it is used again at once, then the target is cleared.
+    /// Rolls back the move: the mailbox becomes writable at once, and then the target's copy is
+    /// erased.
     async fn undo(&self, standing: Standing, reason: Option<&str>) -> Result<Then, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let id = wish.id;
@@ -412,15 +423,15 @@ impl Driver {
     }
 }
 
-/// What follows a stretch of a move.
+/// The action that follows one phase of a move.
 pub(super) enum Then {
-    /// The directory says something new.
+    /// Continue with this new status from the directory.
     Look(Standing),
-    /// Nothing.
+    /// The move has ended.
     End(MoveEnd),
 }
 
-/// A move that the source has finished cannot be wanted.
+/// Returns an error if the directory lists a move as pending although the source has finished it.
 fn known_again(standing: Standing) -> Result<Standing, Halt> {
     match standing {
         Standing::Wanted => Err(Halt::Never("the source says that this move is over".into())),
@@ -428,7 +439,8 @@ fn known_again(standing: Standing) -> Result<Standing, Halt> {
     }
 }
 
-/// What may be left for the last round: more and more if the mailbox changes faster than it is copied.
+/// Returns the limits for the final round. They grow if the mailbox changes faster than it is
+/// copied.
 fn allowance(rounds: u32) -> (u64, u64) {
     let doublings = rounds.saturating_sub(PATIENT_ROUNDS).min(MAX_DOUBLINGS);
     (LAST_ITEMS << doublings, LAST_BYTES << doublings)

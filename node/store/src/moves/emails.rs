@@ -1,4 +1,4 @@
-//! Carrying over what makes emails of items, and what became of them.
+//! Copies the email metadata and the email change log during a move.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{BodyHash, Cursor, EmailsState, Folder, FolderId, Request};
 
-/// What the target has of them.
+/// The email data that the target has received.
 #[derive(Default)]
 pub(super) struct SentEmails {
     folders: BTreeMap<FolderId, Position>,
@@ -21,12 +21,14 @@ pub(super) struct SentEmails {
 }
 
 impl Carrier<'_> {
-    /// Whether all stores know of emails. If that begins while this node has not heard of it, the digests differ.
+    /// Returns whether the cluster level supports emails. If the level is raised before this node
+    /// learns of it, the digests will differ.
     fn has_emails(&self) -> bool {
         self.link.ledger.level() >= Request::EMAILS_LEVEL
     }
 
-    /// Goes on behind those that an earlier driver has brought: the mailbox may be frozen already.
+    /// Resumes after the emails that an earlier driver copied, because the mailbox may already be
+    /// frozen.
     pub(super) async fn resume_emails(&mut self) -> Result<(), Halt> {
         if self.has_emails() {
             let (store, mailbox) = self.side(true);
@@ -37,7 +39,8 @@ impl Carrier<'_> {
         Ok(())
     }
 
-    /// Those that the folder had when the round began: their items have been carried over.
+    /// Copies the emails that the folder had at the start of the round, whose items have already
+    /// been copied.
     pub(super) async fn carry_emails(&mut self, folder: &Folder) -> Result<(), Halt> {
         let (mailbox, upto, folder) = (self.link.source, folder.highest_modseq, folder.id);
         while self.emails_are_begun {
@@ -56,7 +59,7 @@ impl Carrier<'_> {
         Ok(())
     }
 
-    /// At one of the sides.
+    /// Reads the email state from the target or the source.
     pub(super) async fn emails_state(&self, target: bool) -> Result<EmailsState, Halt> {
         if !self.has_emails() {
             return Ok(EmailsState::default());
@@ -68,13 +71,13 @@ impl Carrier<'_> {
         }
     }
 
-    /// Events, numbers and uploads.
+    /// Copies the change log, the counters and the uploads.
     pub(super) async fn carry_emails_state(&mut self, mut state: EmailsState) -> Result<(), Halt> {
         for upload in std::mem::take(&mut state.uploads) {
             if self.emails.uploads.contains(&upload) {
                 continue;
             }
-            // one that has had its time meanwhile is not missed
+            // An upload that has expired in the meantime is skipped.
             for (_, message) in self.link.bodies(vec![upload.0]).await? {
                 let Some(message) = message else { continue };
                 self.import(Portion::Upload { body: upload.0, at: upload.1, message }).await?;
@@ -101,7 +104,7 @@ impl Carrier<'_> {
         Ok(())
     }
 
-    /// Whether both sides tell the same states.
+    /// Returns whether the source and the target report the same states.
     pub(super) async fn emails_are_equal(&self) -> Result<bool, Halt> {
         if !self.emails_are_begun {
             return Ok(true);

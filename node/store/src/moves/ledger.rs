@@ -1,99 +1,104 @@
-//! What the driver of moves is handed in: where stores are reached, and what the directory says.
+//! The dependencies of the move driver: access to the stores and to the directory's record of
+//! moves.
 
 use posthouse_cluster::{GroupId, env::BoxFuture};
 
 use super::MoveId;
 use crate::{Call, MailboxId, Response, StoreError, Stores};
 
-/// A move that somebody asked for.
+/// A requested mailbox move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wish {
-    /// The move.
     pub id: MoveId,
-    /// Whose mailbox.
     pub mailbox: MailboxId,
-    /// From which store.
+    /// The source store.
     pub from: GroupId,
-    /// To which store.
+    /// The target store.
     pub to: GroupId,
 }
 
-/// What the directory says of a move. It goes from `Wanted` to `Moved`, or over `Ending` to `Ended`, and
-/// never back: that is what makes [`Standing::Moved`] the point at which the mailbox changes its store.
+/// The status of a move in the directory. It goes from `Pending` to `Moved`, or through `Aborting`
+/// to `Aborted`, and never back. This makes [`MoveStatus::Moved`] the commit point at which the
+/// mailbox switches stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Nothing: it was asked for a moment ago, or is over for long.
+    /// The move was requested very recently or finished long ago.
     Unknown,
-    /// The mailbox is to be moved (waiting, running, switching).
+    /// The move is waiting, running or switching.
     Wanted,
-    /// It is to end without a switch.
+    /// The move is to end without a switch.
     Ending,
-    /// It has ended without a switch.
+    /// The move has ended without a switch.
     Ended,
-    /// The mailbox is in the new store.
+    /// The mailbox is in the target store.
     Moved,
 }
 
-/// What the driver tells the directory.
+/// A state transition that the driver reports to the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// The mailbox is being copied.
     Running,
-    /// The last changes are about to be carried over.
+    /// The final changes are about to be copied.
     Switching,
-    /// The mailbox is in the new store from now on. Only follows `Switching`.
+    /// The mailbox is in the target store from now on. This transition is valid only after
+    /// `Switching`.
     Moved,
-    /// It has to end without a switch.
+    /// The move must end without a switch.
     Ending,
-    /// It has ended, and nothing is left of it in the target.
+    /// The move has ended without a switch, and the target's copy has been erased.
     Ended,
-    /// The same, for this reason.
+    /// Like `Aborted`, with the reason for the failure.
     Failed(String),
 }
 
-/// Why a mark was not made.
+/// An error from recording a transition.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MarkError {
-    /// No majority of the domain can be reached: it may have been made or not. May be repeated.
+    /// The directory has no quorum, so the transition may or may not have been recorded. It is safe
+    /// to retry.
     #[error("the directory cannot be changed at the moment: {0}")]
     Unavailable(String),
-    /// It cannot be made at all, such as when the target store is gone.
+    /// The transition is impossible, for example because the target store has been removed.
     #[error("{0}")]
     Refused(String),
 }
 
-/// The directory's part in moves.
+/// The directory's record of moves. The synchronous methods read from memory.
 pub trait Ledger: Send + Sync + 'static {
-    /// Moves that are not over, in the order in which they were asked for. From memory.
+    /// Returns the unfinished moves in the order in which they were requested.
     fn wishes(&self) -> Vec<Wish>;
 
-    /// What is known here of a move; may lag behind. From memory.
+    /// Returns this node's view of a move's status, which may be stale.
     fn standing(&self, id: MoveId) -> Standing;
 
-    /// Tells the directory, and returns what it says of the move afterwards: one of the states is agreed on
-    /// by all nodes, whoever marks at the same time. A mark that has been made already, or that the
-    /// state does not allow any more, changes nothing. Made and refused marks both come back as the state.
+    /// Records a transition and returns the resulting status, on which all nodes agree even under
+    /// concurrent transitions. A transition that was already recorded, or that the status does not
+    /// allow, has no effect and also returns the status.
     fn mark(&self, id: MoveId, mark: Mark) -> BoxFuture<Result<Standing, MarkError>>;
 
-    /// The store that the directory names for a mailbox; `None` if it knows no owner. From memory.
+    /// Returns the store that the directory assigns to a mailbox, or `None` if the mailbox has no
+    /// known owner.
     fn home(&self, mailbox: MailboxId) -> Option<GroupId>;
 
-    /// The move that brought a mailbox where it is or was last, as far as that is remembered. From memory.
+    /// Returns the move that brought a mailbox to its current or last store, if it is still
+    /// recorded.
     fn last_move(&self, mailbox: MailboxId) -> Option<Wish>;
 
-    /// Whether an administrator has given up the last replica of the store: it never answers again. From memory.
+    /// Returns whether an administrator has removed the last replica of the store, which therefore
+    /// never responds again.
     fn is_lost(&self, store: GroupId) -> bool;
 
-    /// Level of commands that all members of the cluster know. From memory.
+    /// Returns the cluster level, which all members support.
     fn level(&self) -> u32;
 
-    /// Tells administrators what happened to a mailbox.
+    /// Notifies administrators of an event that affected a mailbox.
     fn tell(&self, mailbox: MailboxId, text: String) -> BoxFuture<()>;
 }
 
-/// The stores that moves go between.
+/// Access to the stores between which mailboxes are moved.
 pub trait Places: Send + Sync + 'static {
-    /// Does what is asked in that store, wherever it is led.
+    /// Executes a call on the leader of the store.
     fn call(&self, store: GroupId, call: Call) -> BoxFuture<Result<Response, StoreError>>;
 }
 

@@ -1,4 +1,4 @@
-//! One move's way to its two stores and the directory: asks, and sorts out what went wrong.
+//! Gives one move access to its two stores and the directory, and classifies their errors.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,19 +14,18 @@ use crate::{
     StoreError,
 };
 
-/// Bodies that are read at the same time.
 const READS: usize = 8;
 
-/// Why a move does not go on now.
+/// The reason why a move cannot continue at the moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Halt {
-    /// Somebody cannot be reached: begin again later.
+    /// A store or the directory is unavailable. Retry later.
     Later(String),
-    /// Somebody else did a step: look again where the move is.
+    /// Another driver has performed a step. Reread the status of the move.
     Again,
-    /// It cannot be done.
+    /// The move is impossible.
     Never(String),
-    /// A store refused it.
+    /// A store refused a request.
     Refused(Refusal),
 }
 
@@ -58,17 +57,17 @@ impl From<MarkError> for Halt {
     }
 }
 
-/// Whether this node is still the one that drives.
+/// Returns whether this node is still responsible for driving the move.
 pub(super) type Mine = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// See the module.
+/// The request, dependencies and progress of one move.
 #[derive(Clone)]
 pub(super) struct Link {
     pub places: Arc<dyn Places>,
     pub ledger: Arc<dyn Ledger>,
     pub env: Environment,
     pub wish: Wish,
-    /// The name under which the source has the mailbox: its own until it has parted.
+    /// The id under which the source stores the mailbox: its own id until it is detached.
     pub source: MailboxId,
     pub mine: Mine,
     pub progress: Arc<Mutex<Progress>>,
@@ -88,7 +87,7 @@ impl Link {
         self.ask(store, Request::Moving(step)).await
     }
 
-    /// A step at the source that answers how far the mailbox has left.
+    /// Performs a step on the source and returns the resulting state of the move.
     pub(super) async fn depart(&self, step: MoveStep) -> Result<Departure, Halt> {
         match self.step(self.wish.from, step).await? {
             Response::Departure(departure) => Ok(departure),
@@ -96,7 +95,7 @@ impl Link {
         }
     }
 
-    /// Repeats a step that removes a portion until nothing is left.
+    /// Repeats a step that erases one batch until nothing remains.
     pub(super) async fn clear(&self, store: GroupId, step: MoveStep) -> Result<(), Halt> {
         loop {
             match self.step(store, step.clone()).await? {
@@ -114,7 +113,8 @@ impl Link {
         }
     }
 
-    /// Bodies from the source; `None` for one that no item of the mailbox has any more.
+    /// Reads bodies from the source. A body that no item of the mailbox references any more is
+    /// returned as `None`.
     pub(super) async fn bodies(
         &self,
         hashes: Vec<BodyHash>,
@@ -142,7 +142,7 @@ impl Link {
         Ok(self.ledger.mark(self.wish.id, mark).await?)
     }
 
-    /// Whether to go on: called between portions.
+    /// Checks whether the driver may continue. It is called between chunks.
     pub(super) fn check(&self) -> Result<(), Halt> {
         if !(self.mine)() {
             return Err(Halt::Later("the store is led by another node now".into()));

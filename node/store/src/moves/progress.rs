@@ -1,31 +1,30 @@
-//! How far a move is, for people.
+//! The progress of a move, as shown to administrators.
 
 use std::time::Duration;
 
 use super::MoveId;
 
-/// What a move is doing.
+/// The current phase of a move.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
-    /// Not begun, or waiting for a store that cannot be reached.
+    /// The move has not started or is waiting for an unreachable store.
     #[default]
     Waiting,
-    /// Copying everything.
+    /// The initial full copy is running.
     Copying,
-    /// Carrying over what has changed since.
+    /// The changes since the previous round are being copied.
     CatchingUp,
-    /// The mailbox is read-only; the last changes are carried over.
+    /// The mailbox is read-only while the final changes are copied.
     Switching,
-    /// In use in the new store; the old one is being cleared.
+    /// The mailbox is active in the target, and the source's copy is being erased.
     Clearing,
-    /// Given up; the target is being cleared.
+    /// The move was aborted, and the target's copy is being erased.
     Undoing,
-    /// Over.
     Over,
 }
 
 impl Phase {
-    /// In one word.
+    /// Returns the name of the phase as a single word.
     pub fn word(self) -> &'static str {
         match self {
             Self::Waiting => "waiting",
@@ -39,23 +38,21 @@ impl Phase {
     }
 }
 
-/// How far a move is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Which; `None` before it began.
+    /// The id of the move, or `None` before it has started.
     pub id: Option<MoveId>,
-    /// What it is doing.
     pub phase: Phase,
-    /// Items in the new store.
+    /// The number of items in the target store.
     pub items: u64,
-    /// Items in the mailbox when last looked at.
+    /// The number of items in the mailbox at the last check.
     pub items_total: u64,
-    /// Bytes of them.
+    /// The size of the items in the target store.
     pub bytes: u64,
-    /// Bytes in the mailbox when last looked at.
+    /// The size of the mailbox at the last check.
     pub bytes_total: u64,
-    /// How long the mailbox could not be changed, once that is known.
+    /// The time for which the mailbox was read-only, once it is known.
     pub frozen: Option<Duration>,
-    /// Why it waits or went wrong, in words.
+    /// The reason why the move is waiting or has failed.
     pub problem: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! A mailbox that the directory gives back to a store that it had left, because the one where it was in the end is lost.
+//! Handles a mailbox that the directory reassigns to a store that it had left, because its final
+//! store is lost.
 
 use std::collections::BTreeSet;
 
@@ -7,19 +8,19 @@ use posthouse_cluster::{Environment, GroupId};
 use super::{Export, Exported, Ledger, MoveStep, Places};
 use crate::{Call, MailboxId, Refusal, Request, RequestId, Response, StoreError};
 
-/// Asks stores for what is known of a mailbox that has left.
+/// Queries stores about a mailbox that has moved away.
 pub struct Reclaim<'a> {
-    /// Where stores are reached.
     pub places: &'a dyn Places,
-    /// What the directory says.
     pub ledger: &'a dyn Ledger,
-    /// Clock and randomness.
+    /// The clock and the random number generator.
     pub env: &'a Environment,
 }
 
 impl Reclaim<'_> {
-    /// After `home`, the store that the directory names, has answered that the mailbox has moved to the store `to`: says whether the mailbox
-    /// may be made in `home`. Not while it is elsewhere, or may be, nor while the runner of moves has yet to see what is left of it; ask again then.
+    /// Returns whether the mailbox may be created in `home`, the store that the directory assigns,
+    /// after `home` has reported that the mailbox moved to `to`. The result is false while the
+    /// mailbox is or may be in another store, and while the move runner has yet to process its
+    /// remains. The caller should then retry later.
     pub async fn may_begin(
         &self,
         mailbox: MailboxId,
@@ -49,10 +50,11 @@ impl Reclaim<'_> {
         Ok(true)
     }
 
-    /// The lost store to which the mailbox went in the end. `None` if another store has it, or one does not answer.
+    /// Follows the mailbox's moves and returns the lost store at which they end. Returns `None` if
+    /// another store has the mailbox or a store does not respond.
     async fn lost(&self, mailbox: MailboxId, home: GroupId, to: GroupId) -> Option<GroupId> {
         let (mut seen, mut at) = (BTreeSet::from([home]), to);
-        // no store is asked twice
+        // No store is queried twice.
         while seen.insert(at) {
             if self.ledger.is_lost(at) {
                 return Some(at);
@@ -65,7 +67,7 @@ impl Reclaim<'_> {
         None
     }
 
-    /// Whether a move has left something of the mailbox in this store.
+    /// Returns whether an unfinished move has left data of the mailbox in this store.
     async fn is_open(&self, mailbox: MailboxId, store: GroupId) -> Result<bool, StoreError> {
         let departures = self.ask(store, Request::Export(Export::Departures)).await?;
         let arrivals = self.ask(store, Request::Export(Export::Arrivals)).await?;

@@ -1,4 +1,5 @@
-//! Carrying a mailbox over: everything in the first round, what has changed since in each later one.
+//! Copies a mailbox in rounds. The first round copies everything, and each later round copies the
+//! changes since the previous one.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -15,62 +16,64 @@ use crate::{
     UidSet,
 };
 
-/// Bytes of bodies in one portion; a larger one goes alone.
+/// The maximum size of the bodies in one chunk. A larger body is sent alone.
 const PORTION_BYTES: u64 = 4 << 20;
 
-/// Most portions of one step; bodies of the last round together are bounded by what may be left for it.
+/// The maximum number of chunks in one import step. The total size of their bodies is bounded by
+/// the limits for the final round.
 const MAX_BUNDLE: usize = 16;
 
-/// What a round carried over.
+/// The amount of data that one round copied.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Carried {
-    /// Modseq of the mailbox when the round began.
+    /// The modseq of the mailbox at the start of the round.
     pub modseq: ModSeq,
-    /// Items, new or changed.
+    /// The number of new or changed items.
     pub items: u64,
-    /// Bytes of bodies.
+    /// The size of the copied bodies.
     pub bytes: u64,
 }
 
-/// What is known of both sides.
+/// Copies a mailbox and tracks the state of the source and the target.
 pub(super) struct Carrier<'a> {
     pub link: &'a Link,
     pace: Pace,
     next: Next,
-    /// The mailbox does not change any more: no limits.
+    /// The mailbox is read-only, so the rate limit does not apply.
     pub frozen: bool,
-    /// The source has begun to erase it: what it lacks is not gone.
+    /// The source has started to erase the mailbox, so data that it lacks must not be deleted from
+    /// the target.
     pub erased: bool,
     step: u64,
     answers: u64,
     mailbox: Option<MailboxState>,
     folders: BTreeMap<FolderId, Sent>,
-    /// Folders that were equal on both sides in this state.
+    /// The folders whose copies were verified, each with its state at that time.
     verified: HashMap<FolderId, FolderState>,
     carried: Carried,
-    /// Portions that go with the next step.
+    /// The chunks to be sent with the next import step.
     bundle: Vec<Portion>,
     pub emails: SentEmails,
-    /// Somebody had asked for emails when the round began.
+    /// The mailbox had email data at the start of the round.
     pub emails_are_begun: bool,
-    /// The target has the trail up to this number.
+    /// The target has the audit log up to this number.
     pub trail: u64,
 }
 
-/// What the target has of a folder.
+/// The data of one folder that the target has received.
 #[derive(Default)]
 struct Sent {
     state: Option<FolderState>,
-    /// Highest modseq when the items were looked at last.
+    /// The folder's highest modseq when its items were last copied.
     seen: Option<ModSeq>,
     items: Position,
     tombstones: Position,
-    /// Modseq and id.
+    /// The modseq and id of the last copied object.
     objects: (ModSeq, u64),
 }
 
 impl<'a> Carrier<'a> {
-    /// Goes on where the target is.
+    /// Creates a copier that resumes from the target's recorded progress.
     pub(super) async fn resume(link: &'a Link, pace: Pace, next: Next) -> Result<Self, Halt> {
         let what = Export::Arrival { id: link.wish.id };
         let Exported::Arrival(arrival) = link.export(link.wish.to, what).await? else {
@@ -107,7 +110,7 @@ impl<'a> Carrier<'a> {
         Ok(carrier)
     }
 
-    /// One round.
+    /// Runs one round.
     pub(super) async fn round(&mut self) -> Result<Carried, Halt> {
         let (state, folders) = self.whole(false).await?;
         self.carried = Carried { modseq: state.modseq, ..Carried::default() };
@@ -151,21 +154,21 @@ impl<'a> Carrier<'a> {
         self.folders.entry(folder).or_default()
     }
 
-    /// Whether the target lacks something: an administrator has let a replica of it go on that did not have the last changes. The source
-    /// keeps its modseq while it is erased.
+    /// Returns whether the target lacks changes, which happens if an administrator recovered it
+    /// from a stale replica. The source keeps its modseq while it is being erased.
     pub(super) async fn is_behind(&self) -> Result<bool, Halt> {
         let ((here, _), (there, _)) =
             futures_util::future::try_join(self.whole(false), self.whole(true)).await?;
         Ok(there.modseq < here.modseq)
     }
 
-    /// Where the mailbox is at one of the sides, and its name there.
+    /// Returns the target or the source store, and the id that the mailbox has there.
     pub(super) fn side(&self, target: bool) -> (GroupId, MailboxId) {
         let wish = &self.link.wish;
         if target { (wish.to, wish.id.hidden()) } else { (wish.from, self.link.source) }
     }
 
-    /// Numbers and folders of the mailbox at one of the sides.
+    /// Reads the state and the folders of the mailbox from the target or the source.
     async fn whole(&self, target: bool) -> Result<(MailboxState, Vec<FolderState>), Halt> {
         let (store, mailbox) = self.side(target);
         match self.link.export(store, Export::Mailbox { mailbox }).await? {
@@ -174,8 +177,8 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    /// Takes a portion to the target; while the mailbox is frozen, with the others of the round: each way
-    /// there and back is time that somebody waits.
+    /// Sends a chunk to the target. While the mailbox is frozen, chunks are batched, because every
+    /// round trip delays the user.
     pub(super) async fn import(&mut self, part: Portion) -> Result<(), Halt> {
         self.bundle.push(part);
         if self.frozen && self.bundle.len() < MAX_BUNDLE {
@@ -247,7 +250,7 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    /// What makes objects of items, and what is said of their folder.
+    /// Copies the objects and the properties of a folder.
     async fn carry_objects(&mut self, id: FolderId) -> Result<(), Halt> {
         let mailbox = self.link.source;
         loop {
@@ -268,7 +271,8 @@ impl<'a> Carrier<'a> {
         Ok(())
     }
 
-    /// What the source says; `None` if the folder is gone since: the next round sees that.
+    /// Reads from the source. Returns `None` if the folder has since been deleted, which the next
+    /// round handles.
     pub(super) async fn source(&self, what: Export) -> Result<Option<Exported>, Halt> {
         match self.link.export(self.link.wish.from, what).await {
             Ok(exported) => Ok(Some(exported)),
@@ -277,7 +281,8 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    /// The source has forgotten tombstones that the target has not seen.
+    /// Reconciles the UIDs of a folder after the source has pruned tombstones that the target has
+    /// not seen.
     async fn retain(&mut self, id: FolderId, horizon: ModSeq) -> Result<(), Halt> {
         if self.erased {
             self.sent(id).tombstones = Position { modseq: horizon, uid: Uid::MAX };
@@ -288,7 +293,7 @@ impl<'a> Carrier<'a> {
         let uids = match self.link.ask(self.link.wish.from, request).await {
             Ok(Response::Uids { uids, .. }) => uids,
             Ok(other) => return Err(unexpected(&other)),
-            // the next round sees that it is gone
+            // The next round handles the deletion of the folder.
             Err(Halt::Refused(Refusal::NoSuchFolder)) if !self.frozen => UidSet::default(),
             Err(halt) => return Err(halt),
         };
@@ -313,11 +318,11 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    /// Which bodies have to go along.
+    /// Returns the bodies that must be sent with these items.
     async fn unknown(&self, items: &[MovedItem]) -> Result<HashSet<BodyHash>, Halt> {
         let bodies: HashSet<BodyHash> = items.iter().map(|item| item.body).collect();
         if self.frozen {
-            // sending the few is faster than asking
+            // Sending the few remaining bodies is faster than asking the target.
             return Ok(bodies);
         }
         let mut bodies: Vec<_> = bodies.into_iter().collect();
@@ -341,7 +346,7 @@ impl<'a> Carrier<'a> {
         let bytes: u64 = messages.iter().map(|message| message.0.len() as u64).sum();
         let part = Portion::Items { folder, items: items.clone(), until, messages };
         match self.import(part).await {
-            // a body went away at the target since it was asked for
+            // The target has deleted a body since it reported having it.
             Err(Halt::Refused(Refusal::NotFound)) => {
                 let (items, messages) = self.with_bodies(items.clone(), |_| true).await?;
                 self.import(Portion::Items { folder, items, until, messages }).await?;
@@ -367,8 +372,8 @@ impl<'a> Carrier<'a> {
         metrics::counter!("posthouse_store_moved_bytes_total").increment(bytes);
     }
 
-    /// Reads the bodies of those that need it. Items whose body is gone have been expunged since: they
-    /// are left out, their tombstones follow.
+    /// Reads the bodies of the items that need one. An item whose body is missing has since been
+    /// expunged, so it is omitted and its tombstone follows later.
     async fn with_bodies(
         &self,
         mut items: Vec<MovedItem>,
@@ -391,7 +396,7 @@ impl<'a> Carrier<'a> {
     }
 
     async fn carry_answers(&mut self) -> Result<(), Halt> {
-        // they are kept under the mailbox's own name, and asked for by it
+        // Responses are cached under the mailbox's own id and can be exported only by that id.
         while self.link.source == self.link.wish.mailbox {
             let (mailbox, after) = (self.link.wish.mailbox, self.answers);
             let what = Export::Answers { mailbox, after };
@@ -426,10 +431,10 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    /// Compares both sides: folders that are equal now need not be compared again unless they change.
-    /// When frozen, any difference is an error.
+    /// Compares the source and the target. Folders that match need not be compared again unless
+    /// they change. While the mailbox is frozen, any difference is an error.
     pub(super) async fn verify(&mut self) -> Result<(), Halt> {
-        // what the source has not changed since it was equal is equal
+        // A verified folder still matches if it has not changed in the source.
         let state = |sent: &Sent| sent.state.clone();
         let open: Vec<FolderId> = self
             .folders
@@ -459,7 +464,7 @@ impl<'a> Carrier<'a> {
         Ok(())
     }
 
-    /// Hashes of folders at the source and at the target.
+    /// Returns the digests of the folders in the source and in the target.
     async fn digests(&self, folders: &[FolderId]) -> Result<Vec<(Digests, Digests)>, Halt> {
         let wish = &self.link.wish;
         let mut all = Vec::new();
@@ -479,20 +484,20 @@ impl<'a> Carrier<'a> {
     }
 }
 
-/// States and hashes of folders.
+/// The states and digests of folders.
 type Digests = Vec<(FolderState, [u8; 32])>;
 
-/// Whether there may be more behind a portion. What comes behind one that is not full is for the next
-/// round, or a mailbox that never rests would hold the driver here.
+/// Returns whether more data may follow a chunk of this length. Data that arrives after a partial
+/// chunk is left for the next round, so that a constantly changing mailbox cannot stall the driver.
 pub(super) fn is_full(portion: usize) -> bool {
     portion >= MoveStep::PORTION
 }
 
-/// Items that go together, and the bodies that go along.
+/// A chunk of items with the bodies that are sent with it.
 type Cut = (Vec<MovedItem>, HashSet<BodyHash>);
 
-/// Cuts items so that the bodies that go along with each portion stay below [`PORTION_BYTES`]. A body goes
-/// along with the first item that has it.
+/// Splits items into chunks whose bodies stay within [`MAX_CHUNK_BYTES`]. Each body is sent with
+/// the first item that references it.
 fn portions(items: Vec<MovedItem>, mut unknown: HashSet<BodyHash>) -> Vec<Cut> {
     let mut portions: Vec<Cut> = Vec::new();
     let mut bytes = 0;

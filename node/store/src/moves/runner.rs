@@ -1,4 +1,4 @@
-//! All moves of the stores that this node leads, a few at a time.
+//! Runs the moves of the stores that this node leads, with bounded concurrency.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -18,24 +18,23 @@ use super::{
 };
 use crate::{Call, Request, RequestId, Response};
 
-/// Between two looks for moves.
+/// The interval between checks for due moves.
 const LOOK: Duration = Duration::from_secs(1);
-/// A driver goes on for so long after its store was not led here any more.
+/// The time for which a driver continues after this node has lost the lease of its store.
 const LEASE_LOST: Duration = Duration::from_secs(3);
-/// After a driver stopped early, it waits so long at first and twice as long each further time,
+/// The delay before a stopped driver is first retried. It doubles with each further failure.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
-/// up to this.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
-/// Moves that only have to be tidied up and run beside those that copy, at most: when a store is lost, there are thousands.
+/// The number of additional moves that may run if they only need clean-up. The loss of a store can
+/// produce thousands.
 const TIDYING: usize = 16;
 
-/// How moves are run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunnerOptions {
-    /// Mailboxes that are copied at the same time by this node, at least 1.
+    /// The number of mailboxes that this node copies concurrently, which is at least 1.
     pub at_once: usize,
-    /// How fast all of them together are copied.
+    /// The combined rate limit of all moves.
     pub pace: Pace,
 }
 
@@ -45,7 +44,7 @@ impl Default for RunnerOptions {
     }
 }
 
-/// Which stores this node leads at the moment. Must not block.
+/// Returns the stores that this node currently leads. It must not block.
 pub type Led = Arc<dyn Fn() -> Vec<GroupId> + Send + Sync>;
 
 /// Runs the moves of the stores that this node leads. Cheap to clone.
@@ -66,26 +65,25 @@ struct Inner {
     next: Next,
 }
 
-/// A move that this node drives.
+/// A move that this node is responsible for.
 struct Due {
     wish: Wish,
-    /// Because it leads this store.
+    /// The store whose leadership makes this node responsible.
     by: GroupId,
-    /// It only has to be tidied up.
     over: bool,
 }
 
-/// A move that cannot go on at the moment.
+/// The backoff state of a move that cannot continue at the moment.
 struct Wait {
     until: Duration,
     last: Duration,
-    /// One of its stores was lost when it began.
+    /// One of the move's stores was already lost when the attempt started.
     bereft: bool,
     progress: Progress,
 }
 
 impl MoveRunner {
-    /// Begins to look for moves; ends with [`MoveRunner::stop`].
+    /// Starts polling for moves until [`MoveRunner::stop`] is called.
     pub fn start(
         env: Environment,
         places: Arc<dyn Places>,
@@ -110,17 +108,17 @@ impl MoveRunner {
         runner
     }
 
-    /// Other options from now on; moves that run keep theirs.
+    /// Replaces the options. Running moves keep their old options.
     pub fn set_options(&self, options: RunnerOptions) {
         *self.inner.options.lock() = options;
     }
 
-    /// No move goes on from here; another node may take over.
+    /// Stops all moves on this node. Another node may resume them.
     pub fn stop(&self) {
         self.inner.stopped.store(true, Ordering::SeqCst);
     }
 
-    /// Moves that run or wait on this node, by id.
+    /// Returns the moves that are running or waiting on this node, sorted by id.
     pub fn progress(&self) -> Vec<Progress> {
         let mut all: BTreeMap<MoveId, Progress> = BTreeMap::new();
         for (id, wait) in self.inner.waiting.lock().iter() {
@@ -145,8 +143,8 @@ impl MoveRunner {
         self.inner.stopped.load(Ordering::SeqCst)
     }
 
-    /// Moves of the stores that are led here: first those that have begun, which a store itself
-    /// knows of, whatever the directory says; then those that are asked for.
+    /// Returns the moves of the stores that this node leads. Moves that a store has started come
+    /// first, regardless of the directory, followed by the requested ones.
     async fn due(&self) -> Vec<Due> {
         let (led, ledger) = ((self.inner.led)(), &self.inner.ledger);
         let is_bereft = |wish: &Wish| self.is_bereft(wish);
@@ -164,7 +162,7 @@ impl MoveRunner {
         }
         for wish in ledger.wishes() {
             let over = is_bereft(&wish);
-            // who has the mailbox now ends a move that its source cannot
+            // If a store is lost, the leader of the mailbox's current store finishes the move.
             let by = if over { ledger.home(wish.mailbox) } else { Some(wish.from) };
             let Some(by) = by.filter(|by| led.contains(by)) else { continue };
             if seen.insert(wish.id) {
@@ -180,7 +178,8 @@ impl MoveRunner {
         ledger.is_lost(wish.from) || ledger.is_lost(wish.to)
     }
 
-    /// Moves out of a store that it has begun, and those into it of which the source may not know any more.
+    /// Returns the outgoing moves that a store has started, and the incoming moves that their
+    /// source may have lost or finished.
     async fn begun(&self, store: GroupId) -> Vec<Wish> {
         let ledger = &self.inner.ledger;
         let mut begun = match self.ask(store, Export::Departures).await {
@@ -203,7 +202,7 @@ impl MoveRunner {
         begun
     }
 
-    /// `None` if there is no answer: asked again in a moment.
+    /// Reads from a store. Returns `None` on failure, and the next poll retries.
     async fn ask(&self, store: GroupId, what: Export) -> Option<Exported> {
         let (id, at) = (RequestId(self.inner.env.random.u128()), self.inner.env.clock.now());
         let call = Call { id, at, request: Request::Export(what) };
@@ -218,7 +217,7 @@ impl MoveRunner {
         let now = inner.env.clock.monotonic();
         let options = *inner.options.lock();
         let mut running = inner.running.lock();
-        // what it waited for may never come
+        // The loss of a store cancels the backoff, because the awaited store will never respond.
         let bereft = self.is_bereft(&wish);
         let waits = |wait: &Wait| wait.until > now && wait.bereft == bereft;
         let waits = inner.waiting.lock().get(&wish.id).is_some_and(waits);
@@ -228,7 +227,8 @@ impl MoveRunner {
             return;
         }
         let (led, runner) = (inner.led.clone(), self.clone());
-        // a busy leader loses its lease for a moment now and then; who leads is asked by each step anyway
+        // A busy leader occasionally loses its lease for a moment. Each step checks leadership
+        // anyway.
         let (clock, last) = (inner.env.clock.clone(), Mutex::new(now));
         let mine = Arc::new(move || {
             let (now, mut last) = (clock.monotonic(), last.lock());
@@ -262,7 +262,7 @@ impl MoveRunner {
         match error {
             None => drop(waiting.remove(&wish.id)),
             Some(MoveError::Later(why)) => {
-                // one that got further begins anew with short waits: a busy leader loses its lease now and then
+                // Progress resets the backoff, because a busy leader occasionally loses its lease.
                 let before =
                     waiting.get(&wish.id).filter(|wait| wait.progress.items >= progress.items);
                 let last = before.map(|wait| wait.last * 2);

@@ -1,5 +1,6 @@
-//! A move of which one store is lost for good: an administrator has given up its last replica. The move ends, and the mailbox
-//! is what the other store has of it, in the store that the directory names.
+//! Finishes a move after one of its stores is permanently lost, which means that an administrator
+//! has removed its last replica. The mailbox continues with the data of the surviving store, in the
+//! store that the directory assigns.
 
 use posthouse_cluster::GroupId;
 
@@ -8,27 +9,27 @@ use super::{
     MoveStep, Phase, Standing, drive::Then, link::Halt,
 };
 
-/// Folders that are named as incomplete.
+/// The maximum number of incomplete folders that a notification lists.
 const NAMED: usize = 10;
 
-/// What is left of the mailbox.
+/// The state of the mailbox data that survived.
 enum Left {
-    /// All of it, in use.
+    /// The mailbox is complete and active.
     Whole,
-    /// Not all; in words.
+    /// The mailbox is incomplete. The text describes the loss.
     Part(String),
-    /// The same, and it is not in use yet.
+    /// The mailbox is incomplete and has not been activated yet.
     Hidden(String),
 }
 
 impl Driver {
-    /// Whether a store of the move is lost.
+    /// Returns whether a store of the move is lost.
     pub(super) fn is_bereft(&self) -> bool {
         let (ledger, wish) = (&self.link.ledger, &self.link.wish);
         ledger.is_lost(wish.from) || ledger.is_lost(wish.to)
     }
 
-    /// Ends the move with what is left.
+    /// Finishes the move with the surviving data.
     pub(super) async fn settle(&self, standing: Standing) -> Result<Then, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         link.note(|progress| progress.phase = Phase::Undoing);
@@ -52,7 +53,7 @@ impl Driver {
             Left::Hidden(text) => (text, true),
         };
         let text = format!("store {} was lost while the mailbox was moving: {text}", lost.0);
-        // first the words: once the mailbox is in use, nobody can say any more what is missing
+        // Notify first, because the missing data cannot be determined once the mailbox is active.
         link.ledger.tell(wish.mailbox, text.clone()).await;
         self.close(standing, text).await?;
         if is_hidden {
@@ -62,13 +63,14 @@ impl Driver {
         Ok(Then::End(MoveEnd::Stayed))
     }
 
-    /// The owner was removed: what a move has left of the mailbox goes, and what was in use stays as it was.
+    /// Cleans up after the owner was deleted. Inactive copies are erased, and an active mailbox is
+    /// left unchanged.
     async fn clear_up(&self, from: bool, to: bool) -> Result<Then, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let id = wish.id;
         if !to {
             match link.clear(wish.to, MoveStep::Drop { id }).await {
-                // it was in use there
+                // The mailbox was already active in the target.
                 Ok(()) | Err(Halt::Again) => {}
                 Err(halt) => return Err(halt),
             }
@@ -89,7 +91,7 @@ impl Driver {
         Ok(())
     }
 
-    /// The old store goes on with the mailbox.
+    /// Continues with the mailbox in the source store.
     async fn without_target(&self, standing: Standing) -> Result<Left, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let id = wish.id;
@@ -111,8 +113,9 @@ impl Driver {
         }
     }
 
-    /// The mailbox is in a third store. If it moved there, what is left of it here is old; if it has begun anew there, this may be the last
-    /// copy, and goes when somebody cancels the move.
+    /// Erases the source's copy of a mailbox that is now in a third store. If the mailbox was moved
+    /// there, the copy is obsolete. If it was re-created there, this may be the last copy, so it is
+    /// erased only when the move is cancelled.
     async fn erase_old(&self, standing: Standing, home: GroupId) -> Result<Left, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let last = link.ledger.last_move(wish.mailbox);
@@ -130,7 +133,7 @@ impl Driver {
         Ok(Left::Part(format!("what store {} had of it was thrown away", wish.from.0)))
     }
 
-    /// The new store goes on with what has arrived.
+    /// Continues with the data that the target store has imported.
     async fn without_source(&self, standing: Standing) -> Result<Left, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         let nothing = || Left::Part("nothing of it had been copied: it begins anew".into());
@@ -150,7 +153,7 @@ impl Driver {
             return self.offer_to_drop(standing, items, home).await;
         }
         if standing == Standing::Moved && arrival.state == ArrivalState::Arriving {
-            // it was compared before the directory named this store
+            // The copy was verified before the directory committed the switch.
             link.step(wish.to, MoveStep::Activate { id: wish.id }).await?;
             return Ok(Left::Whole);
         }
@@ -168,7 +171,8 @@ impl Driver {
         ))
     }
 
-    /// The mailbox has begun anew elsewhere. What has arrived here may be the last copy: it goes when somebody cancels the move.
+    /// Handles a mailbox that was re-created in another store. The imported data may be the last
+    /// copy, so it is erased only when the move is cancelled.
     async fn offer_to_drop(
         &self,
         standing: Standing,
@@ -186,7 +190,8 @@ impl Driver {
         Ok(Left::Part(format!("{items} messages of it in store {} were thrown away", wish.to.0)))
     }
 
-    /// Whether the new store has another mailbox of the same owner: older programs made one while a copy was being removed.
+    /// Returns whether the target has another mailbox of the same owner. Older releases could
+    /// create one while a copy was being erased.
     async fn has_begun_anew(&self) -> Result<bool, Halt> {
         let (link, wish) = (&self.link, &self.link.wish);
         match link.export(wish.to, Export::Mailbox { mailbox: wish.mailbox }).await {
@@ -196,12 +201,12 @@ impl Driver {
         }
     }
 
-    /// The store that the directory names, if it is not this one.
+    /// Returns the store that the directory assigns to the mailbox, unless it is the given one.
     fn other_home(&self, here: GroupId) -> Option<GroupId> {
         self.link.ledger.home(self.link.wish.mailbox).filter(|home| *home != here)
     }
 
-    /// Number of items of the hidden mailbox, and its folders.
+    /// Returns the item count and the folders of the hidden mailbox.
     async fn contents(&self, store: GroupId) -> Result<(u64, Vec<FolderState>), Halt> {
         let mailbox = self.link.wish.id.hidden();
         match self.link.export(store, Export::Mailbox { mailbox }).await? {
@@ -210,7 +215,8 @@ impl Driver {
         }
     }
 
-    /// What is hidden can be used once all nodes know how.
+    /// Returns the result for an inactive copy, which can be activated only once all nodes support
+    /// salvaging.
     fn hidden(&self, text: String) -> Result<Left, Halt> {
         match self.link.ledger.level() {
             MoveStep::INHERIT_LEVEL.. => Ok(Left::Hidden(text)),
@@ -222,7 +228,7 @@ impl Driver {
     }
 }
 
-/// What a copy lacks, in words.
+/// Describes the data that a copy lacks.
 fn missing(arrival: &Arrival, folders: &[FolderState]) -> String {
     let came = |folder: &FolderState| {
         let places = arrival.folders.iter().find(|(id, _, _)| *id == folder.folder.id);

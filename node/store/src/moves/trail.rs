@@ -1,4 +1,5 @@
-//! Carrying over the trail, and since when items are in their folders. Bins need nothing of their own: they are folders.
+//! Copies the audit log and the arrival times of items during a move. Recoverable items need no
+//! special handling, because they are stored in folders.
 
 use super::{Export, Exported, Portion, link::Halt, round::Carrier};
 use crate::{Folder, Request};
@@ -8,7 +9,7 @@ impl Carrier<'_> {
         self.link.ledger.level() >= Request::BIN_LEVEL
     }
 
-    /// Goes on behind what an earlier driver has brought.
+    /// Resumes after the rows that an earlier driver copied.
     pub(super) async fn resume_trail(&mut self) -> Result<(), Halt> {
         if self.has_trail() {
             let (store, mailbox) = self.side(true);
@@ -19,7 +20,8 @@ impl Carrier<'_> {
         Ok(())
     }
 
-    /// Up to where it ended when it was first asked for: a mailbox that never rests must not hold the driver here.
+    /// Copies the audit log up to the end that it had at the first request, so that a constantly
+    /// changing mailbox cannot stall the driver.
     pub(super) async fn carry_trail(&mut self) -> Result<(), Halt> {
         let mut end = None;
         while self.has_trail() && end.is_none_or(|end| self.trail < end) {
@@ -32,7 +34,8 @@ impl Carrier<'_> {
         Ok(())
     }
 
-    /// A note that is missed only makes items look younger, so nobody waits for them.
+    /// Copies the arrival times of a folder. A missed stamp only makes items look newer, so this is
+    /// skipped while the mailbox is frozen.
     pub(super) async fn carry_entries(&mut self, folder: &Folder) -> Result<(), Halt> {
         if !self.has_trail() || self.frozen || folder.exists == 0 {
             return Ok(());

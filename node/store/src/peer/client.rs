@@ -1,4 +1,4 @@
-//! Asking other nodes.
+//! The client side of the node-to-node protocol.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,21 +15,21 @@ use super::{
 };
 use crate::{BodyHash, Call};
 
-/// How long one part of a parcel may take.
+/// The timeout for one chunk of a transfer.
 const PART_PATIENCE: Duration = Duration::from_secs(20);
-/// How long another node may take to put a body on disk.
+/// The timeout for another node to make a body durable.
 const STAGE_PATIENCE: Duration = Duration::from_secs(15);
-/// How often a part whose answer was lost is sent again.
+/// The maximum number of attempts for a chunk whose response is lost.
 const TRIES: u32 = 3;
 
-/// The other nodes. Cheap to clone.
+/// A client for the other nodes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers {
     network: Arc<dyn Network>,
     env: Environment,
 }
 
-/// An answer that makes no sense: the other node runs another program, or is broken.
+/// Returns the error for an invalid response, which indicates an incompatible or faulty peer.
 fn senseless(node: NodeId, what: impl Into<String>) -> LinkError {
     LinkError::Refused(node, what.into())
 }
@@ -39,12 +39,12 @@ impl Peers {
         Self { network, env }
     }
 
-    /// Whether a node certainly does not answer at the moment.
+    /// Returns whether a node is known to be unreachable.
     pub(crate) fn is_lost(&self, node: NodeId) -> bool {
         self.are_lost(&[node])
     }
 
-    /// Whether there are such nodes and certainly none of them answers at the moment.
+    /// Returns whether the list is not empty and all of its nodes are known to be unreachable.
     pub(crate) fn are_lost(&self, nodes: &[NodeId]) -> bool {
         let peers = self.network.peers();
         let is_lost =
@@ -52,7 +52,7 @@ impl Peers {
         !nodes.is_empty() && nodes.iter().all(is_lost)
     }
 
-    /// Asks a node to do a call in a store.
+    /// Forwards a call to a store on another node.
     pub(crate) async fn call(
         &self,
         to: NodeId,
@@ -70,7 +70,7 @@ impl Peers {
         self.ask_store(to, question, patience).await
     }
 
-    /// Asks a node how its replica of a store is doing.
+    /// Requests the state of a node's replica of a store.
     pub(crate) async fn state(
         &self,
         to: NodeId,
@@ -95,7 +95,7 @@ impl Peers {
         match answer {
             Ok(StoreAnswer::Long(_)) => Err(senseless(to, "a parcel in a parcel")),
             Ok(answer) => Ok(answer),
-            // it did something, and what it says cannot be read: as if it were lost
+            // The peer processed the request, so an undecodable response is treated as a lost one.
             Err(text) => Err(LinkError::Lost(to, text)),
         }
     }
@@ -112,7 +112,7 @@ impl Peers {
         decode(&answer).map_err(|text| senseless(to, text))
     }
 
-    /// Returns when the body is on the other node's disk.
+    /// Sends a body and returns when it is durable on the other node.
     pub(crate) async fn stage(
         &self,
         to: NodeId,
@@ -135,7 +135,8 @@ impl Peers {
         }
     }
 
-    /// A body from another node, not yet verified; `None` if it has no sound one.
+    /// Fetches a body from another node without verifying it. Returns `None` if the node has no
+    /// intact copy.
     pub(crate) async fn fetch(
         &self,
         from: NodeId,
@@ -150,7 +151,7 @@ impl Peers {
         }
     }
 
-    /// Sends bytes in parts.
+    /// Sends bytes as a chunked transfer.
     async fn send(&self, to: NodeId, bytes: Bytes) -> Result<Parcel, LinkError> {
         let parcel = Parcel { id: self.env.random.u128(), total: bytes.len() as u64 };
         let mut offset = 0;
@@ -194,7 +195,7 @@ impl Peers {
         Ok(bytes.into())
     }
 
-    /// Asks again where the answer was lost: all questions of this kind may be repeated.
+    /// Sends a bulk request and retries if the response is lost. All bulk requests are idempotent.
     async fn bulk(&self, to: NodeId, question: &BulkQuestion) -> Result<BulkAnswer, LinkError> {
         self.bulk_in(to, question, PART_PATIENCE).await
     }

@@ -1,4 +1,5 @@
-//! Parcels at the node that answers: those that arrive in parts, and long answers that wait to be fetched.
+//! The server side of chunked transfers: requests that arrive in chunks, and large responses that
+//! wait to be fetched.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -9,18 +10,19 @@ use posthouse_cluster::NodeId;
 use super::Parcel;
 use crate::Store;
 
-/// Longest parcel: a call with the largest message, or several smaller ones.
+/// The maximum size of a transfer, which fits a call with the largest message or several smaller
+/// ones.
 pub(super) const MAX_PARCEL: u64 = Store::MAX_MESSAGE as u64 + (64 << 20);
-/// Bytes of all parcels that are held at a time.
+/// The maximum total size of all buffered transfers.
 const MAX_HELD: u64 = 2 * MAX_PARCEL;
-/// Parcels of one other node that are held at a time.
+/// The maximum number of concurrent transfers per peer.
 const MAX_PARCELS: usize = 256;
-/// A parcel that nobody touches for so long is given up.
+/// A transfer that is idle for this long is discarded.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Bytes of a part.
+/// The size of a chunk in bytes.
 pub(crate) const PART: usize = 2 << 20;
 
-/// Who sent it, or is to fetch it, and its number.
+/// The peer that sends or fetches a transfer, and the transfer id.
 type Key = (NodeId, u128);
 
 struct Incoming {
@@ -40,12 +42,13 @@ struct Held {
     outgoing: HashMap<Key, Outgoing>,
 }
 
-/// All parcels of this node.
+/// The chunked transfers that this node is buffering.
 #[derive(Default)]
 pub(crate) struct Parcels(Mutex<Held>);
 
 impl Parcels {
-    /// Takes a part; how many bytes are there then. A part that came before changes nothing.
+    /// Appends a chunk and returns the number of bytes received so far. A duplicate chunk has no
+    /// effect.
     pub(crate) fn part(
         &self,
         from: NodeId,
@@ -71,14 +74,14 @@ impl Parcels {
         Ok(incoming.bytes.len() as u64)
     }
 
-    /// A parcel that arrived whole, once.
+    /// Removes an incoming transfer and returns its bytes if it is complete.
     pub(crate) fn arrived(&self, from: NodeId, id: u128) -> Option<Bytes> {
         let mut held = self.0.lock();
         let incoming = held.incoming.remove(&(from, id))?;
         (incoming.bytes.len() as u64 == incoming.total).then(|| incoming.bytes.into())
     }
 
-    /// Keeps a long answer for `to`.
+    /// Buffers a large response for `to` to fetch.
     pub(crate) fn offer(
         &self,
         to: NodeId,
@@ -94,7 +97,8 @@ impl Parcels {
         Ok(Parcel { id, total })
     }
 
-    /// A part of a long answer. With the last one it is let go.
+    /// Returns a chunk of a large response. A read at the end returns an empty chunk and releases
+    /// the buffer.
     pub(crate) fn take(&self, to: NodeId, id: u128, offset: u64, now: Duration) -> Option<Bytes> {
         let mut held = self.0.lock();
         let outgoing = held.outgoing.get_mut(&(to, id))?;

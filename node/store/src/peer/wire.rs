@@ -1,4 +1,4 @@
-//! The codec: a version byte, then postcard.
+//! The wire format of the node-to-node protocol: a version byte followed by postcard.
 
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, NodeId, Timestamp};
@@ -6,122 +6,116 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{BodyHash, Call, Event, ReplicaState, Response, StoreError};
 
-/// First byte of a question and of an answer.
+/// The first byte of every request and response.
 const VERSION: u8 = 1;
-/// Bytes of an encoded question or answer above which it crosses as a parcel.
+/// The size above which an encoded request or response is sent as a chunked transfer.
 pub(crate) const FRAME: usize = 256 << 10;
 
-/// Bytes that lie in parts at the node that answered.
+/// Identifies a chunked transfer that is buffered on the responding node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Parcel {
-    /// Its number, chosen at random.
+    /// A random id.
     pub id: u128,
-    /// Its length in bytes.
+    /// The total length in bytes.
     pub total: u64,
 }
 
-/// For [`Service::STORE`](posthouse_cluster::network::Service::STORE).
+/// A request to [`Service::STORE`](posthouse_cluster::network::Service::STORE).
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum StoreQuestion {
-    /// A call, for the leader.
+    /// A call for the leader to execute.
     Call { store: GroupId, call: Box<Call> },
-    /// A question that was sent as a parcel before.
+    /// A request that was sent earlier as a chunked transfer.
     Sent { parcel: u128 },
-    /// How the replica there is doing.
+    /// A request for the state of the node's replica.
     State { store: GroupId },
 }
 
-/// Answer to a [`StoreQuestion`].
+/// The response to a [`StoreRequest`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum StoreAnswer {
-    /// What the store says.
+    /// The response of the store.
     Done(Response),
-    /// Not the leader; who is, where known.
+    /// The node is not the leader. The value is the leader, if known.
     NotLeader(Option<NodeId>),
-    /// No answer of the store.
+    /// The store returned an error.
     Failed(WireError),
-    /// The answer is to be fetched as a parcel.
+    /// The response must be fetched as a chunked transfer.
     Long(Parcel),
-    /// How the replica is doing.
     State(ReplicaState),
 }
 
-/// A [`StoreError`] on its way.
+/// The wire form of a [`StoreError`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum WireError {
-    /// [`StoreError::Unavailable`]
     Unavailable(String),
-    /// [`StoreError::OutOfReach`]
     OutOfReach(String),
-    /// [`StoreError::Storage`]
     Storage(String),
-    /// [`StoreError::Damaged`]
     Damaged(String),
 }
 
-/// For [`Service::BODIES`](posthouse_cluster::network::Service::BODIES).
+/// A request to [`Service::BODIES`](posthouse_cluster::network::Service::BODIES).
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum BulkQuestion {
-    /// The part of a parcel from `offset` → [`BulkAnswer::Have`].
+    /// Sends the chunk of a transfer at `offset`. Returns [`BulkResponse::Received`].
     Part { parcel: Parcel, offset: u64, bytes: Bytes },
-    /// The part of a long answer from `offset` → [`BulkAnswer::Bytes`].
+    /// Fetches the chunk of a large response at `offset`. Returns [`BulkResponse::Bytes`].
     Take { parcel: u128, offset: u64 },
-    /// Put this body on disk → [`BulkAnswer::Stored`].
+    /// Makes a body durable. Returns [`BulkResponse::Stored`].
     Stage { store: GroupId, hash: BodyHash, at: Timestamp, bytes: Bytes },
-    /// Put the body on disk that was sent as a parcel → [`BulkAnswer::Stored`].
+    /// Makes a body durable that was sent as a chunked transfer. Returns [`BulkResponse::Stored`].
     StageSent { store: GroupId, hash: BodyHash, at: Timestamp, parcel: u128 },
-    /// Whether a sound body is there → [`BulkAnswer::Stored`] or [`BulkAnswer::Missing`].
+    /// Checks for an intact copy of a body. Returns [`BulkResponse::Stored`] or
+    /// [`BulkResponse::Missing`].
     Has { store: GroupId, hash: BodyHash },
-    /// A body → [`BulkAnswer::Bytes`], [`BulkAnswer::Long`] or [`BulkAnswer::Missing`].
+    /// Fetches a body. Returns [`BulkResponse::Bytes`], [`BulkResponse::Chunked`] or
+    /// [`BulkResponse::Missing`].
     Fetch { store: GroupId, hash: BodyHash },
 }
 
-/// Answer to a [`BulkQuestion`].
+/// The response to a [`BulkRequest`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum BulkAnswer {
-    /// So many bytes of the parcel are there.
+    /// The number of bytes of the transfer that have been received.
     Have(u64),
-    /// Bytes.
     Bytes(Bytes),
-    /// To be fetched as a parcel.
+    /// The body must be fetched as a chunked transfer.
     Long(Parcel),
     /// The body is on disk.
     Stored,
-    /// There is no such body or parcel.
+    /// The body or transfer does not exist.
     Missing,
 }
 
-/// For [`Service::STORE_EVENTS`](posthouse_cluster::network::Service::STORE_EVENTS): answered when there
-/// is something, or empty after a while.
+/// A long-poll request to
+/// [`Service::STORE_EVENTS`](posthouse_cluster::network::Service::STORE_EVENTS). It returns when
+/// there are events, or empty after a timeout.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct EventsQuestion {
-    /// Of which store.
     pub store: GroupId,
-    /// Run of the program that gave the numbers; 0 at first.
+    /// The epoch of the event buffer that assigned the sequence numbers, or 0 in the first request.
     pub run: u64,
-    /// Number of the next event that is wanted.
+    /// The sequence number of the next event to return.
     pub next: u64,
 }
 
-/// Answer to an [`EventsQuestion`].
+/// The response to an [`EventsRequest`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct EventsAnswer {
-    /// Run of the program that answers.
+    /// The epoch of the responding event buffer, which changes on restart.
     pub run: u64,
-    /// Number of the event after these.
+    /// The sequence number of the event that follows these.
     pub next: u64,
-    /// Events were missed: before these, or all because of another run.
+    /// Events were missed, because they have been evicted or the epoch has changed.
     pub missed: bool,
-    /// The events.
     pub events: Vec<Event>,
 }
 
-/// For the network.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, String> {
     postcard::to_extend(value, vec![VERSION]).map(Bytes::from).map_err(|error| error.to_string())
 }
 
-/// From the network. Allocates no more than the input is long.
+/// Decodes a message from the network. Allocation is bounded by the length of the input.
 pub(crate) fn decode<T: DeserializeOwned>(data: &[u8]) -> Result<T, String> {
     let (version, rest) = data.split_first().ok_or("an empty message")?;
     if *version != VERSION {
@@ -170,7 +164,7 @@ mod tests {
             (vec![VERSION, 200], "cannot be read"),
             (with(b"x"), "1 bytes too many"),
             (state[..state.len() - 1].to_vec(), "cannot be read"),
-            // a call whose text claims to be longer than the message
+            // This call has a string whose declared length exceeds the message.
             (vec![VERSION, 0, 1, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0x7f], "cannot be read"),
         ] {
             let error = decode::<StoreQuestion>(&bytes).unwrap_err();

@@ -1,8 +1,9 @@
-//! Parts with NUL bytes, for clients that know nothing of such.
+//! Re-encodes MIME parts that contain NUL bytes, for clients that cannot handle them.
 //!
-//! IMAP sends a NUL only to clients that ask for it by BINARY (RFC 3516); in an ordinary string it may not be, and programs cut a
-//! message off there. So such a part is stored in base64. Every client, POP3 included, then gets the whole of it, sizes agree with what
-//! is sent, and BINARY has the very bytes that came.
+//! IMAP sends NUL only to clients that request BINARY (RFC 3516). It is not allowed in an ordinary
+//! literal, and clients truncate the message there. Such a part is therefore stored in base64.
+//! Every client, including POP3 clients, then receives the whole part, sizes match the data sent,
+//! and BINARY returns exactly the original bytes.
 
 use std::ops::Range;
 
@@ -12,16 +13,17 @@ use posthouse_mime::fields::Fields;
 
 use crate::{Part, Structure};
 
-/// Bytes that make a line of 76 letters (RFC 2045 §6.8).
+/// The number of bytes that encode to a line of 76 characters (RFC 2045 §6.8).
 const LINE: usize = 57;
 
-/// Text that takes the place of a piece of the message.
+/// The text that replaces a range of the message.
 struct Edit {
     at: Range<usize>,
     text: Vec<u8>,
 }
 
-/// The message without NULs, as far as they are in parts that can be encoded.
+/// Returns the message with all parts that contain NUL bytes in base64, except for parts that are
+/// already encoded.
 pub(super) fn encoded(message: Bytes) -> Bytes {
     if !message.contains(&0) {
         return message;
@@ -39,7 +41,7 @@ pub(super) fn encoded(message: Bytes) -> Bytes {
     out.into()
 }
 
-/// Edits are in the order of the message.
+/// Collects the replacements for a part and its descendants, in message order.
 fn walk(message: &[u8], part: &Part, is_message: bool, edits: &mut Vec<Edit>) {
     if let Some(inner) = &part.message {
         return walk(message, &inner.root, true, edits);
@@ -58,7 +60,7 @@ fn walk(message: &[u8], part: &Part, is_message: bool, edits: &mut Vec<Edit>) {
     edits.push(Edit { at: body..end, text: lines.join("\r\n").into_bytes() });
 }
 
-/// Makes the header of a part say that it is in base64.
+/// Returns the replacements that declare base64 in the header of a part.
 fn describe(header: &[u8], at: usize, is_message: bool) -> Vec<Edit> {
     let find = |name| Fields::of(header).find(|field| field.is(name));
     let mut new = String::new();
@@ -105,7 +107,7 @@ mod tests {
                 "MIME-Version: 1.0\nContent-Type: message/rfc822\n\n\
                  Content-Transfer-Encoding: base64\nMIME-Version: 1.0\n\nAA==",
             ),
-            // what is encoded cannot be encoded once more
+            // A part that is already encoded cannot be encoded again.
             (
                 "Content-Transfer-Encoding: base64\n\nYQ\0Bi\n",
                 "Content-Transfer-Encoding: base64\n\nYQ\0Bi\n",

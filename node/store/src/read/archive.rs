@@ -1,4 +1,4 @@
-//! Reading the archive.
+//! Reads the archive.
 
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
@@ -13,12 +13,13 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed, unsigned},
 };
 
-/// The counter that has the row of the volume into which new mail goes.
+/// The name of the counter that holds the row id of the open volume.
 pub(crate) const OPEN: &str = "open-volume";
-/// Bytes of records that one request looks at: others wait for the same threads.
+/// The maximum size of the records that one request scans, because other requests share the reader
+/// threads.
 const LOOKED_AT: usize = 2 << 20;
 
-/// A volume.
+/// The database rows of a volume.
 pub(crate) struct VolumeRow {
     pub mailbox: MailboxRow,
     pub messages: FolderRow,
@@ -41,7 +42,7 @@ impl VolumeRow {
         self.mailbox.save(db)
     }
 
-    /// Number and body of the last record.
+    /// Returns the number and the body row id of the last record.
     pub(crate) fn last(&self, db: &Connection) -> rusqlite::Result<Option<(Uid, i64)>> {
         cached(db, "SELECT uid, body FROM items WHERE folder = ? ORDER BY uid DESC LIMIT 1")?
             .query_row([signed(self.records.folder.id.0)], |row| Ok((row.get(0)?, row.get(1)?)))
@@ -56,7 +57,7 @@ pub(crate) fn open_volume(db: &Connection) -> rusqlite::Result<Option<MailboxId>
         .optional()
 }
 
-/// Answers [`Request::Archive`].
+/// Executes [`Request::Archive`].
 pub(crate) fn answer(db: &Connection, question: ArchiveQuestion) -> Outcome {
     Ok(Response::Archive(match question {
         ArchiveQuestion::Volumes => ArchiveAnswer::Volumes(volumes(db)?),
@@ -135,7 +136,7 @@ fn rows(
             let link = BodyHash(row.get(2)?);
             let bytes = row.get_ref(3)?.as_blob_or_null()?;
             looked_at += bytes.map_or(0, <[u8]>::len);
-            // of what cannot be read, whoever asks is to know
+            // A record that cannot be decoded is returned, so that the caller learns of it.
             let other = |sought: &Sought| {
                 bytes.and_then(Record::decode).is_some_and(|record| !sought.matches(&record))
             };

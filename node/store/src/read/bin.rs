@@ -1,4 +1,4 @@
-//! Questions about a bin, each on one state of the database.
+//! Reads recoverable items. Each request runs on one snapshot of the database.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Items that a search looks at for one page.
+/// The maximum number of items that a search examines for one page.
 const EXAMINED: usize = 20_000;
 
 pub(crate) fn answer(
@@ -104,7 +104,7 @@ fn items(
     Ok(BinPage { items, next: None })
 }
 
-/// Its summary, if it has the folded text.
+/// Returns the summary of an item if the item contains the case-folded text.
 fn matching(
     db: &Connection,
     sack: &Sack,
@@ -151,18 +151,19 @@ fn entered(db: &Connection, folder: FolderId, before: Timestamp) -> Result<Enter
     Ok(Entered { uids, bytes })
 }
 
-/// What a mailbox may need from the leader of its store.
+/// The maintenance that a mailbox may need from the leader of its store.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Chores {
-    /// When the oldest thing in its bin was deleted.
+    /// The deletion time of the oldest recoverable item.
     pub oldest: Option<Timestamp>,
-    /// Its trail has rows that have had their time.
     pub has_old_trail: bool,
-    /// Folders that have got items since they were noted, a day ago or more.
+    /// The folders that have received items since their last arrival stamp, which is about a day
+    /// old or more.
     pub entered: Vec<FolderId>,
 }
 
-/// Of so many mailboxes behind a row number, each with its own. Those that lie here under the name of a move are left alone.
+/// Returns the maintenance needs of up to `limit` mailboxes after the row id `after`, each with its
+/// row id. Mailboxes that are stored under the hidden id of a move are skipped.
 pub(crate) fn chores(
     db: &Connection,
     (after, limit): (i64, i64),
@@ -175,14 +176,14 @@ pub(crate) fn chores(
     let mailboxes: Vec<(i64, [u8; 16])> = cached(db, sql)?
         .query_map([after, limit], |row| Ok((row.get(0)?, row.get(1)?)))?
         .collect::<Result<_, _>>()?;
-    // a stamp's value begins with its time
+    // The value of a stamp begins with its time.
     let oldest = "SELECT min(coalesce((SELECT CAST(value AS INTEGER) FROM properties
             WHERE folder = f.id AND viewer = ?2 AND name < ':' ORDER BY name LIMIT 1), 0))
         FROM folders f INDEXED BY sacks WHERE mailbox = ?1 AND purpose = 11";
     let entered = "SELECT id FROM folders f WHERE mailbox = ?1 AND purpose <= 6 AND items > 0
         AND coalesce((SELECT CAST(name AS INTEGER) < f.uid_next AND CAST(value AS INTEGER) <= ?3
             FROM properties WHERE folder = f.id AND viewer = ?2 ORDER BY name DESC LIMIT 1), 1)";
-    // a day of the trail goes at once
+    // The audit log is expired one day's worth at a time.
     let (old, noted) =
         (Trace::horizon(now).0.saturating_sub(DAY), now.0.saturating_sub(DAY * 23 / 24));
     let mut all = Vec::new();

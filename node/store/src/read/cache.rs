@@ -1,4 +1,4 @@
-//! The uids of folders that were asked for lately, brought up to date by what changed since.
+//! Caches the UID sets of recently used folders and updates them incrementally.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -12,12 +12,12 @@ use crate::{
     rows::{FolderRow, cached, signed},
 };
 
-/// Folders that are remembered.
+/// The maximum number of cached folders.
 const MAX_FOLDERS: usize = 4096;
-/// Ranges of a folder above which it is not remembered.
+/// A folder with more UID ranges than this is not cached.
 const MAX_RANGES: usize = 1 << 20;
 
-/// Cheap to clone.
+/// The cache of UID sets. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct UidCache(Arc<Mutex<HashMap<FolderId, Known>>>);
 
@@ -29,7 +29,7 @@ struct Known {
 }
 
 impl UidCache {
-    /// The uids of a folder and the modseq at which these are all.
+    /// Returns the UIDs of a folder and the modseq at which the set is complete.
     pub(crate) fn uids(
         &self,
         db: &Connection,
@@ -39,7 +39,7 @@ impl UidCache {
         let known = self.0.lock().get(&id).cloned();
         let usable = known.filter(|known| known.modseq >= folder.horizon);
         let known = match usable {
-            // somebody with a newer view was faster: as good
+            // The entry may come from a reader with a newer snapshot, which is equally valid.
             Some(known) if known.modseq >= folder.folder.highest_modseq => known,
             Some(known) => self.keep(id, catch_up(db, folder, &known)?),
             None => self.keep(id, from(db, folder, UidSet::default(), 1)?),
@@ -66,7 +66,7 @@ fn catch_up(db: &Connection, folder: &FolderRow, known: &Known) -> Result<Known,
     from(db, folder, left, known.uid_next)
 }
 
-/// Adds the uids from `first` on.
+/// Adds the folder's UIDs from `first` onwards.
 fn from(db: &Connection, folder: &FolderRow, mut uids: UidSet, first: Uid) -> Result<Known, Stop> {
     let mut statement =
         cached(db, "SELECT uid FROM items WHERE folder = ? AND uid >= ? ORDER BY uid")?;

@@ -1,4 +1,4 @@
-//! Questions about emails, each on one state of the database.
+//! Reads emails. Each request runs on one snapshot of the database.
 
 mod changes;
 mod filter;
@@ -26,17 +26,17 @@ use crate::{
     structures,
 };
 
-/// A mailbox as somebody sees it.
+/// A mailbox as one user sees it.
 pub(crate) struct View<'a> {
     db: &'a Connection,
     mailbox: MailboxRow,
     among: &'a Among,
-    /// `None`: nobody has asked for its emails yet.
+    /// The counters, or `None` if emails have never been requested.
     numbers: Option<EmailNumbers>,
-    /// All folders of mail.
+    /// All mail folders.
     folders: Vec<Folder>,
     noted: Vec<NotedRow>,
-    /// Those that may be seen.
+    /// The folders that the user may see.
     pub(crate) seen: BTreeSet<FolderId>,
 }
 
@@ -53,12 +53,12 @@ impl<'a> View<'a> {
         Ok(Self { db, mailbox, among, numbers, folders, noted, seen })
     }
 
-    /// Whether there is a state to tell.
+    /// Returns whether the mailbox has an email state to report.
     pub(crate) fn is_begun(&self) -> bool {
         self.numbers.is_some()
     }
 
-    /// Whether all is noted and numbered.
+    /// Returns whether all folder changes are recorded and all items have email ids.
     pub(crate) fn is_current(&self) -> bool {
         self.is_noted() && self.folders.iter().all(|folder| self.lacking(folder) == 0)
     }
@@ -67,7 +67,7 @@ impl<'a> View<'a> {
         self.is_begun() && NotedFolder::news(&self.folders, &self.noted, 1).is_empty()
     }
 
-    /// Items of a folder without ids.
+    /// Returns the number of items in a folder that have no email id.
     fn lacking(&self, folder: &Folder) -> u32 {
         let numbered = NotedRow::of(&self.noted, folder.id).map_or(0, |row| row.numbered);
         folder.exists.saturating_sub(numbered)
@@ -85,14 +85,14 @@ impl<'a> View<'a> {
         email.shown_in().is_some_and(|folder| self.seen.contains(&folder))
     }
 
-    /// What is to be seen of a thread.
+    /// Returns the visible emails of a thread.
     fn members(&self, thread: ThreadId) -> Result<Vec<EmailRow>, Stop> {
         let mut members = EmailRow::of_thread(self.db, self.mailbox.row, thread)?;
         members.retain(|email| self.shows(email));
         Ok(members)
     }
 
-    /// A structure that older rules made is left out.
+    /// Executes a read request. A structure that an older parser version produced is omitted.
     pub(crate) fn answer(
         &self,
         question: &EmailQuestion,

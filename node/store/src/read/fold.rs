@@ -1,17 +1,18 @@
-//! Texts as they are compared: without case, in one composition, with one space for any white space.
+//! Folds text for comparison: ignores case, applies compatibility decomposition and collapses white
+//! space.
 
 use unicode_normalization::char::decompose_compatible;
 
-/// A text to be looked for, looked in or sorted by. Takes time in proportion to its length.
+/// Folds a text for searching or sorting, in time proportional to its length.
 ///
-/// `GRÜSSE`, `Grüße` and a decomposed `Grüße` are one; an accent alone makes a difference.
+/// `GRÜSSE`, `Grüße` and a decomposed `Grüße` fold to the same string. Accents remain significant.
 pub(crate) fn fold(text: &str) -> String {
     let mut folded = Vec::with_capacity(text.len());
     fold_into(text, &mut folded);
     String::from_utf8(folded).unwrap_or_default()
 }
 
-/// [`fold`] that appends, in UTF-8.
+/// Like [`fold`], but appends the result as UTF-8.
 pub(crate) fn fold_into(text: &str, folded: &mut Vec<u8>) {
     let mut space = false;
     let mut rest = text.as_bytes();
@@ -39,7 +40,8 @@ pub(crate) fn fold_into(text: &str, folded: &mut Vec<u8>) {
             if std::mem::take(&mut space) {
                 folded.push(b' ');
             }
-            // by way of upper case, which knows one sigma and two s for a sharp one
+            // Converting to upper case first unifies the two sigmas and expands the sharp s to
+            // "ss".
             for c in part.to_uppercase().flat_map(char::to_lowercase) {
                 folded.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
             }

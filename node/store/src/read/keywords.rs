@@ -1,4 +1,4 @@
-//! Keywords that are in use in a folder.
+//! Lists the keywords that are in use in a folder.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,13 @@ use crate::{
     rows::{FolderRow, cached, signed},
 };
 
-/// Most keywords that are told of one folder. Others are used all the same.
+/// The maximum number of keywords that are reported for a folder. Further keywords still work.
 const MAX_KEYWORDS: usize = 200;
-/// Different sets of keywords that are looked at.
+/// The maximum number of distinct keyword sets that are examined.
 const MAX_SETS: usize = 2_000;
 
-/// Takes a step for each different set of keywords, however many items have it.
+/// Returns the keywords of a folder with one index lookup per distinct keyword set, regardless of
+/// the number of items.
 pub(crate) fn keywords(db: &Connection, folder: &FolderRow) -> Result<Response, Stop> {
     let FolderId(id) = folder.folder.id;
     let mut next = cached(
@@ -29,7 +30,7 @@ pub(crate) fn keywords(db: &Connection, folder: &FolderRow) -> Result<Response, 
         let Some(row) = rows.next()? else { break };
         set = row.get(0)?;
         for word in set.split(' ') {
-            // one keyword, however it is written
+            // Keywords that differ only in case are reported once.
             found.entry(word.to_ascii_lowercase()).or_insert_with(|| word.to_owned());
         }
         if found.len() >= MAX_KEYWORDS {

@@ -1,4 +1,4 @@
-//! Flags of whole folders in memory, brought up to date by what changed since.
+//! Caches the flags of whole folders and updates them incrementally.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -14,10 +14,10 @@ use crate::{
     rows::{FolderRow, cached, keywords, signed, unsigned},
 };
 
-/// Memory for the flags of all folders, in bytes: a million messages.
+/// The memory for the flags of all folders, which holds about a million messages.
 const ROOM: usize = 24 << 20;
 
-/// Cheap to clone.
+/// The cache of flags. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Marks(Shelf<FolderId, Column>);
 
@@ -27,21 +27,22 @@ impl Default for Marks {
     }
 }
 
-/// The flags of a folder.
+/// The cached flags of one folder.
 #[derive(Default)]
 struct Column {
-    /// Ascending by uid.
+    /// The items in ascending UID order.
     marks: Vec<MarkedItem>,
-    /// Keywords of an item, each combination once; [`MarkedItem::words`] is its place. The first is that of none.
+    /// The distinct keyword sets, indexed by [`ItemFlags::keyword_set`]. The first is the empty
+    /// set.
     words: Arc<Vec<Vec<String>>>,
     places: HashMap<String, u32>,
-    /// Everything up to here is in it.
+    /// The entry reflects all changes up to this modseq.
     modseq: ModSeq,
     loaded: bool,
 }
 
 impl Marks {
-    /// Flags of the items of a set.
+    /// Returns the flags of the items with the given UIDs.
     pub(crate) fn of(
         &self,
         db: &rusqlite::Connection,
@@ -54,7 +55,7 @@ impl Marks {
         }
         let column = self.0.get(id);
         let mut column = column.lock();
-        // somebody with a newer view may have been faster: as good
+        // The entry may come from a reader with a newer snapshot, which is equally valid.
         if !column.loaded || column.modseq < folder.folder.highest_modseq {
             column.catch_up(db, folder)?;
             self.0.weigh(id, column.bytes());
@@ -63,7 +64,8 @@ impl Marks {
     }
 }
 
-/// Whether not nearly all of a folder is asked for. What has come and gone without the client's knowledge makes no difference.
+/// Returns whether the request covers clearly less than the whole folder. The tolerance allows for
+/// items that were added or expunged without the client's knowledge.
 fn is_part(folder: &FolderRow, uids: &UidSet) -> bool {
     let asked: u64 =
         uids.0.iter().map(|(first, last)| u64::from(last.saturating_sub(*first)) + 1).sum();
@@ -78,7 +80,7 @@ impl Column {
         Self { words: Arc::new(vec![Vec::new()]), ..Self::default() }
     }
 
-    /// Only what is asked for, as much of it as an answer has.
+    /// Reads only the requested items, up to the size of one response, without caching them.
     fn part(
         db: &rusqlite::Connection,
         folder: &FolderRow,
@@ -88,7 +90,7 @@ impl Column {
         let sql = format!("{COLUMNS} AND uid BETWEEN ? AND ? ORDER BY uid LIMIT ?");
         let mut statement = cached(db, &sql)?;
         for (first, last) in UidSet::from_ranges(uids.0.iter().copied()).0 {
-            // one more tells that there are more
+            // One extra row shows whether more items follow.
             let left = (Request::MAX_MARKS + 1).saturating_sub(column.marks.len());
             if left == 0 {
                 break;
@@ -106,11 +108,11 @@ impl Column {
 
     fn catch_up(&mut self, db: &rusqlite::Connection, folder: &FolderRow) -> Result<(), Stop> {
         let id = signed(folder.folder.id.0);
-        // combinations that nobody uses any more are forgotten in time
+        // An occasional full reload drops keyword sets that are not in use.
         let is_usable = self.loaded
             && self.modseq >= folder.horizon
             && self.words.len() <= 1000 + self.marks.len() / 8;
-        // while it is being changed it is no use to anybody, should that fail
+        // Mark the entry invalid during the update, in case the update fails.
         self.loaded = false;
         if is_usable {
             let gone = buried(db, folder, self.modseq, folder.folder.highest_modseq)?;
@@ -197,7 +199,7 @@ mod tests {
         tests::{ADA, Bench, set},
     };
 
-    /// Uids, and whether there are more.
+    /// Returns the UIDs in the response and whether more follow.
     fn ask(marks: &Marks, bench: &mut Bench, uids: &UidSet) -> (Vec<Uid>, bool) {
         let id = bench.folder(ADA, "INBOX").id;
         let folder = read::folder(bench.reader(), ADA, id).unwrap();

@@ -1,4 +1,4 @@
-//! Reading events, tasks, notes and contacts.
+//! Reads events, tasks, notes and contacts.
 
 use rusqlite::{Connection, Row, ToSql, params};
 
@@ -10,7 +10,7 @@ use crate::{
     rows::{FolderRow, cached, object, signed, unsigned},
 };
 
-/// All folders of objects, by kind and path.
+/// Returns all object folders, sorted by kind and path.
 pub(crate) fn object_folders(
     db: &Connection,
     id: MailboxId,
@@ -23,7 +23,7 @@ pub(crate) fn object_folders(
     Ok(Response::ObjectFolders(folders))
 }
 
-/// A folder with what is said of it to a viewer.
+/// Returns a folder with the properties that apply to a viewer.
 pub(crate) fn object_folder(
     db: &Connection,
     row: FolderRow,
@@ -45,7 +45,7 @@ pub(crate) fn object_folder(
     })
 }
 
-/// All that is said of a folder.
+/// Returns all properties of a folder.
 pub(crate) fn properties(db: &Connection, folder: FolderId) -> Result<Vec<Property>, Stop> {
     let sql = "SELECT viewer, name, value FROM properties WHERE folder = ? ORDER BY viewer, name";
     let mut statement = cached(db, sql)?;
@@ -60,10 +60,10 @@ pub(crate) fn properties(db: &Connection, folder: FolderId) -> Result<Vec<Proper
     Ok(found.collect::<Result<_, _>>()?)
 }
 
-/// An object, and where its bytes are if they are wanted.
+/// An object and, if its content was requested, its stored body.
 pub(crate) type WithBody = (Object, Option<StoredBody>);
 
-/// An object, and the row of its body.
+/// An object and the row id of its body.
 type Found = (Object, i64);
 
 fn select(condition: &str) -> String {
@@ -92,7 +92,8 @@ fn found(db: &Connection, sql: &str, values: &[&dyn ToSql]) -> Result<Vec<Found>
     Ok(found)
 }
 
-/// Objects by name from `after` on, and whether there are more. `content`: their bytes are wanted as well, so they stop at a size.
+/// Returns the objects whose names sort after `after`, and whether more follow. If `content` is
+/// set, the page is also limited by size.
 pub(crate) fn objects(
     db: &Connection,
     (id, folder_id): (MailboxId, FolderId),
@@ -170,7 +171,7 @@ pub(crate) fn objects(
     Ok((all.into_iter().map(with_body).collect::<Result<_, Stop>>()?, more))
 }
 
-/// What changed in a folder after a modseq, and what went.
+/// Returns the objects that were changed or deleted in a folder after a modseq.
 pub(crate) fn object_changes(
     db: &Connection,
     (id, folder_id): (MailboxId, FolderId),
@@ -185,11 +186,12 @@ pub(crate) fn object_changes(
     let limit = (limit.max(1) as usize).min(Request::MAX_OBJECTS);
     let sql = "SELECT modseq FROM objects WHERE folder = ? AND modseq > ? ORDER BY modseq LIMIT 1 OFFSET ?";
     let row = signed(folder.folder.id.0);
-    // what one command changed stays together
+    // The changes of one command are never split across pages.
     let mut statement = cached(db, sql)?;
     let mut next = statement.query(params![row, signed(since), limit as i64])?;
     let until = match next.next()? {
-        // what is forgotten cannot be asked for again: the first answer goes beyond it
+        // A request from below the horizon would be refused, so the first page extends at least to
+        // the horizon.
         Some(row) => unsigned(row.get(0)?).saturating_sub(1).max(since + 1).max(folder.horizon),
         None => highest,
     };
@@ -205,7 +207,7 @@ pub(crate) fn object_changes(
         .collect::<Result<Vec<String>, _>>()?;
     Ok(Response::ObjectChanges {
         changed: changed.into_iter().map(|(object, _)| object).collect(),
-        // whoever begins has nothing that could go
+        // An initial synchronisation needs no deletions.
         removed: if since == 0 { Vec::new() } else { removed },
         modseq: until,
         more: until < highest,

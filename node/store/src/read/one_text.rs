@@ -1,4 +1,5 @@
-//! The usual search, for one text in one field of the envelope: answered from memory, without a look at each item.
+//! A fast path for the most common search: one string in one envelope field. It is answered from
+//! the header cache without reading each item.
 
 use rusqlite::{Connection, OptionalExtension, params};
 
@@ -9,7 +10,8 @@ use crate::{
     rows::{FolderRow, cached, signed, unsigned},
 };
 
-/// `None` if the prepared query is not of that kind. All that are found have the highest modseq among them.
+/// Returns the candidates, or `None` if the prepared query is not of this kind. Every match is
+/// reported with the highest modseq among all matches.
 pub(super) fn candidates(
     db: &Connection,
     folder: &FolderRow,
@@ -25,7 +27,7 @@ pub(super) fn candidates(
     let Some((found, open)) = text_of(name).and_then(|text| texts.with(text, words)) else {
         return Ok(None);
     };
-    // both are kept for others, too, who may see a newer state than this
+    // Both caches are shared with readers that may have a newer snapshot.
     let later = UidSet(vec![(folder.folder.uid_next, Uid::MAX)]);
     let gone = UidSet(vec![(1, Uid::MAX)]).minus(&uids.uids(db, folder)?.0.minus(&later));
     let found = found.minus(&gone);
@@ -36,7 +38,8 @@ pub(super) fn candidates(
     }))
 }
 
-/// Of many items one is mostly among those that changed last; few are looked up.
+/// Returns the highest modseq among the UIDs. A large set usually includes one of the most recently
+/// changed items. Otherwise each UID is looked up.
 fn highest_modseq(db: &Connection, folder: &FolderRow, uids: &UidSet) -> Result<ModSeq, Stop> {
     let id = signed(folder.folder.id.0);
     let sql = "SELECT uid, modseq FROM items INDEXED BY items_by_modseq WHERE folder = ?

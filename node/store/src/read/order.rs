@@ -1,4 +1,4 @@
-//! The order of SORT (RFC 5256 §3, RFC 5957), and what THREAD needs.
+//! Implements SORT (RFC 5256 §3, RFC 5957) and gathers the input for THREAD.
 
 use std::cmp::Ordering;
 
@@ -15,17 +15,17 @@ use crate::{
     rows::{FolderRow, cached, signed, unsigned},
 };
 
-/// What the index has of an item.
+/// The sort criteria of an item that are stored in its row.
 struct Dates {
     uid: Uid,
     size: u32,
-    /// Milliseconds.
+    /// The INTERNALDATE in milliseconds.
     received: u64,
-    /// Seconds. Without a Date field, when it was received.
+    /// The sent date in seconds, or the INTERNALDATE if there is no Date header.
     sent: i64,
 }
 
-/// The texts that an order needs.
+/// Returns the header fields that the sort keys need.
 pub(crate) fn texts_of(keys: &[SortKey]) -> Vec<Text> {
     keys.iter().filter_map(|key| text_of(key.by)).collect()
 }
@@ -42,7 +42,7 @@ fn text_of(by: SortBy) -> Option<Text> {
     }
 }
 
-/// The uids of a set that there are, in this order; equal ones as they lie in the folder.
+/// Sorts the existing items with the given UIDs. Items that compare equal stay in folder order.
 pub(crate) fn sorted(
     db: &Connection,
     folder: &FolderRow,
@@ -81,7 +81,8 @@ fn text(texts: &mut Open<'_>, by: SortBy, uid: Uid) -> Vec<u8> {
     }
 }
 
-/// The text is UTF-8 but for the end, where it was cut.
+/// Returns the base subject of a cached subject, which is valid UTF-8 except where it was
+/// truncated.
 fn base(subject: &[u8]) -> (&str, bool) {
     subject::base(match std::str::from_utf8(subject) {
         Ok(text) => text,
@@ -90,7 +91,7 @@ fn base(subject: &[u8]) -> (&str, bool) {
     })
 }
 
-/// The place of each value among all that there are: comparing them once more is cheap.
+/// Returns the rank of each value, which makes further comparisons cheap.
 fn ranks<T: Ord>(values: Vec<T>) -> Vec<u32> {
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_unstable_by(|a, b| values.get(*a).cmp(&values.get(*b)));
@@ -109,7 +110,7 @@ fn ranks<T: Ord>(values: Vec<T>) -> Vec<u32> {
     ranks
 }
 
-/// The conversations among the items of a set.
+/// Threads the items with the given UIDs.
 pub(crate) fn threaded(
     db: &Connection,
     folder: &FolderRow,
@@ -159,7 +160,7 @@ fn dates(db: &Connection, folder: &FolderRow, uids: &UidSet) -> Result<Vec<Dates
     Ok(dates)
 }
 
-/// The texts that conversations are made of.
+/// Returns the header fields that the threading algorithm needs.
 pub(crate) fn texts_of_threads(how: Threading) -> Vec<Text> {
     match how {
         Threading::References => vec![Text::Subject, Text::References],

@@ -1,4 +1,4 @@
-//! Which messages a message answers (RFC 5256 §3, REFERENCES, step 1), as hashes.
+//! Extracts the references of a message as hashes (RFC 5256 §3, REFERENCES, step 1).
 
 use bytes::Bytes;
 use posthouse_mime::fields::{Fields, unfold};
@@ -6,15 +6,16 @@ use posthouse_mime::fields::{Fields, unfold};
 use super::StoredBody;
 use crate::bodylog::BodyLog;
 
-/// Bytes of a message in which its header is looked for: first few, then many.
+/// The number of bytes that are read to find the header, on the first and on the second attempt.
 const HEADER: [usize; 2] = [8 << 10, 64 << 10];
-/// References of one message that count: the first, and the last ones.
+/// The number of references that are used per message: the first and the most recent ones.
 const MOST: usize = 64;
-/// Bytes of a hash.
+/// The length of a hash in bytes.
 pub(super) const HASH: usize = 8;
 
-/// The beginning of a message; empty if it is not here. Not compared with its hash: a damaged one ends in a wrong conversation at
-/// most, and is found when somebody reads it.
+/// Returns the start of a message, or nothing if the body is missing on this node. The hash is not
+/// verified: at worst a corrupt message is threaded wrongly, and the corruption is detected when it
+/// is read.
 pub(super) fn header(bodies: &BodyLog, stored: StoredBody) -> Bytes {
     match stored {
         StoredBody::Inline(_, bytes) => bytes,
@@ -30,7 +31,8 @@ fn has_end(header: &[u8]) -> bool {
     [&b"\n\r\n"[..], b"\n\n"].iter().any(|end| memchr::memmem::find(header, end).is_some())
 }
 
-/// Hash of the message's own id, zeros if it has none, and those of the messages that it names, the closest last.
+/// Returns the hash of the message's own id (zeros if it has none), followed by the hashes of its
+/// references with the parent last.
 pub(super) fn of(header: &[u8], in_reply_to: Option<&str>, message_id: Option<&str>) -> Vec<u8> {
     let own = message_id.and_then(|value| ids(value.as_bytes()).next());
     let mut hashes = own.unwrap_or_default().to_vec();
@@ -47,7 +49,8 @@ pub(super) fn of(header: &[u8], in_reply_to: Option<&str>, message_id: Option<&s
     hashes
 }
 
-/// Hashes of what stands between `<` and `>`, without quotes and white space: `<"a"@b>` is `<a@b>`.
+/// Returns the hashes of the ids between `<` and `>`. Quotes and white space are ignored, so
+/// `<"a"@b>` equals `<a@b>`.
 fn ids(value: &[u8]) -> impl Iterator<Item = [u8; HASH]> {
     let mut rest = value;
     std::iter::from_fn(move || {

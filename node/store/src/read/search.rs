@@ -1,4 +1,5 @@
-//! Search: first by what the index and the texts in memory have, then, for those left undecided, by the message itself.
+//! Implements SEARCH. Items are first evaluated against the database and the header cache, and only
+//! undecided items have their messages read.
 
 use memchr::memmem;
 use posthouse_mime::Date;
@@ -18,25 +19,25 @@ use crate::{
     words::InBodies,
 };
 
-/// The farthest that a clock is from UTC, and some minutes for clocks that are wrong; in seconds.
+/// The largest time zone offset from UTC, with a margin for inaccurate clocks.
 const ZONE: i64 = 15 * 3600;
 
-/// What the index says.
+/// The result of evaluating a query without reading messages.
 #[derive(Default)]
 pub(crate) struct Candidates {
-    /// These match.
+    /// The items that match.
     pub found: Vec<(Uid, ModSeq)>,
-    /// These may, depending on the message.
+    /// The items whose messages must be read to decide.
     pub open: Vec<Uid>,
 }
 
-/// The query as the rest of this needs it, if it keeps within its bounds: all that is looked for is folded.
+/// Checks a query against the limits and returns it with all search strings folded.
 pub(crate) fn prepared(query: &Query) -> Result<Query, Refusal> {
     check(query)?;
     Ok(folded(query))
 }
 
-/// Recursion ends: the depth has been checked.
+/// Folds all search strings. The recursion is bounded, because the depth has been checked.
 fn folded(query: &Query) -> Query {
     let all = |parts: &[Query]| parts.iter().map(folded).collect();
     match query {
@@ -50,7 +51,7 @@ fn folded(query: &Query) -> Query {
     }
 }
 
-/// Texts that a prepared query asks for.
+/// Returns the header fields that a prepared query needs.
 pub(crate) fn texts_of(query: &Query) -> Vec<Text> {
     match query {
         Query::And(parts) | Query::Or(parts) => parts.iter().flat_map(texts_of).collect(),
@@ -60,7 +61,7 @@ pub(crate) fn texts_of(query: &Query) -> Vec<Text> {
     }
 }
 
-/// What a prepared query looks for in bodies, as far as the full-text index is asked for it.
+/// Returns the body substrings of a prepared query that are looked up in the full-text index.
 pub(crate) fn pieces_of(query: &Query) -> Vec<String> {
     let (mut pieces, mut pending) = (Vec::new(), vec![query]);
     while let Some(query) = pending.pop().filter(|_| pieces.len() < InBodies::MAX_PIECES) {
@@ -76,7 +77,7 @@ pub(crate) fn pieces_of(query: &Query) -> Vec<String> {
     pieces
 }
 
-/// The field is that of the envelope (RFC 9051 §6.4.4).
+/// Returns the envelope field that a header search uses, if there is one (RFC 9051 §6.4.4).
 pub(super) fn text_of(header: &str) -> Option<Text> {
     match header {
         "subject" => Some(Text::Subject),
@@ -90,7 +91,7 @@ pub(super) fn text_of(header: &str) -> Option<Text> {
     }
 }
 
-/// Goes over the items of a folder, reading only what a prepared query leaves possible.
+/// Evaluates a prepared query over a folder, scanning only the items that can match.
 pub(crate) fn candidates(
     db: &Connection,
     folder: &FolderRow,
@@ -106,7 +107,8 @@ pub(crate) fn candidates(
     let mut ask = |leaf: &Query, item: &ItemRow| match leaf {
         Query::Header(name, words) => known(texts, text_of(name)?, item.uid, words),
         Query::Body(words) => in_bodies.has(words, item.uid),
-        // the index does not have the header
+        // The full-text index does not cover the whole header, so only a positive result is
+        // conclusive.
         Query::Text(words) => in_bodies.has(words, item.uid).filter(|has| *has),
         Query::SentSince(_) | Query::SentBefore(_) => {
             let date = date_field(db, item.body).ok().flatten();
@@ -140,7 +142,8 @@ pub(crate) fn candidates(
     Ok(result)
 }
 
-/// The uids that the texts in memory leave over, if these are few: then only they are looked up.
+/// Returns the UIDs that the header cache does not rule out, if they are few enough to be looked up
+/// individually.
 fn possible(query: &Query, texts: &mut Open<'_>) -> Option<UidSet> {
     let uids = texts.uids();
     let mut left = UidSet::default();
@@ -152,7 +155,7 @@ fn possible(query: &Query, texts: &mut Open<'_>) -> Option<UidSet> {
     (left.0.len() < uids.len() / 8).then_some(left)
 }
 
-/// What the texts alone say.
+/// Evaluates a query using only the header cache.
 fn by_texts(query: &Query, uid: Uid, texts: &mut Open<'_>) -> Option<bool> {
     match query {
         Query::All => Some(true),
@@ -165,18 +168,19 @@ fn by_texts(query: &Query, uid: Uid, texts: &mut Open<'_>) -> Option<bool> {
     }
 }
 
-/// Whether a text in memory has the words; `None` if only the message tells.
+/// Returns whether a cached field contains the string, or `None` if the message must be read to
+/// decide.
 fn known(texts: &mut Open<'_>, text: Text, uid: Uid, words: &str) -> Option<bool> {
     let (text, whole) = texts.get(text, uid)?;
     match memmem::find(text, words.as_bytes()) {
-        // a field without anything in it is there, too
+        // The cache cannot distinguish an empty field from a missing one.
         Some(_) if text.is_empty() => None,
         Some(_) => Some(true),
         None => whole.then_some(false),
     }
 }
 
-/// The Date field of a stored envelope.
+/// Returns the Date field of a stored envelope.
 fn date_field(db: &Connection, body: i64) -> rusqlite::Result<Option<String>> {
     let found = cached(db, "SELECT bytes FROM structures WHERE body = ?")?
         .query_row([body], |row| {
@@ -186,7 +190,8 @@ fn date_field(db: &Connection, body: i64) -> rusqlite::Result<Option<String>> {
     Ok(found.flatten())
 }
 
-/// SENTSINCE and SENTBEFORE go by the date as it is written, whatever the time was elsewhere (RFC 9051 §6.4.4).
+/// Evaluates SENTSINCE or SENTBEFORE, which use the date as written and disregard the time zone
+/// (RFC 9051 §6.4.4).
 fn by_sender(query: &Query, item: &ItemRow, date: Option<&str>) -> bool {
     let there = date.and_then(Date::parse).map(Date::seconds_there);
     let sent = there.or(item.sent).unwrap_or_else(|| seconds(item.received));
@@ -201,11 +206,11 @@ fn seconds(at: posthouse_cluster::Timestamp) -> i64 {
     i64::try_from(at.seconds()).unwrap_or(i64::MAX)
 }
 
-/// What narrows the scan: criteria that everything found must meet.
+/// The criteria that every match must meet, which narrow the scan.
 #[derive(Default)]
 struct Plan<'a> {
     uids: Option<&'a UidSet>,
-    /// A partial index, and its condition as it is declared.
+    /// A partial index, and its condition exactly as declared.
     index: &'static str,
     condition: &'static str,
 }
@@ -233,7 +238,7 @@ fn plan(query: &Query) -> Plan<'_> {
     plan
 }
 
-/// Item and body of an undecided uid, for [`examine`].
+/// Loads the item and the body of an undecided UID for [`matches_message`].
 pub(crate) fn open_item(
     db: &Connection,
     folder: &FolderRow,
@@ -246,7 +251,7 @@ pub(crate) fn open_item(
     item.map(|item| stored(db, item.body).map(|body| (item, body))).transpose()
 }
 
-/// Whether an item with this message matches a prepared query.
+/// Returns whether an item with this message matches a prepared query.
 pub(crate) fn examine(query: &Query, item: &ItemRow, message: &[u8], in_bodies: &InBodies) -> bool {
     let text = MessageText::new(message);
     let in_body =
@@ -263,10 +268,11 @@ pub(crate) fn examine(query: &Query, item: &ItemRow, message: &[u8], in_bodies: 
     matches(query, item, &mut ask).unwrap_or(false)
 }
 
-/// Answers what depends on the message; `None` if it cannot.
+/// Evaluates a criterion that depends on the message. It returns `None` if it cannot decide.
 type Ask<'a> = dyn FnMut(&Query, &ItemRow) -> Option<bool> + 'a;
 
-/// `None`: that depends on what `ask` does not know.
+/// Evaluates a query. Returns `None` if the result depends on a criterion that `evaluate_leaf`
+/// cannot decide.
 fn matches(query: &Query, item: &ItemRow, ask: &mut Ask<'_>) -> Option<bool> {
     Some(match query {
         Query::All => true,
@@ -283,7 +289,8 @@ fn matches(query: &Query, item: &ItemRow, ask: &mut Ask<'_>) -> Option<bool> {
         Query::Smaller(size) => item.size < *size,
         Query::ReceivedSince(at) => item.received >= *at,
         Query::ReceivedBefore(at) => item.received < *at,
-        // only around midnight the clock of the sender makes a difference; and an older program could not read every date
+        // The sender's time zone matters only near the day boundary. The stored date may also be
+        // missing, because older releases could not parse every date.
         Query::SentSince(at) | Query::SentBefore(at)
             if item.sent.is_none_or(|sent| sent.abs_diff(seconds(*at)) < ZONE as u64) =>
         {
@@ -295,7 +302,8 @@ fn matches(query: &Query, item: &ItemRow, ask: &mut Ask<'_>) -> Option<bool> {
     })
 }
 
-/// All of them (`unit` true) or any (false); one that decides needs no other.
+/// Combines three-valued results with AND (`unit` is true) or OR (`unit` is false), and
+/// short-circuits on a decisive value.
 fn every(parts: impl Iterator<Item = Option<bool>>, unit: bool) -> Option<bool> {
     let mut open = false;
     for part in parts {
@@ -308,8 +316,8 @@ fn every(parts: impl Iterator<Item = Option<bool>>, unit: bool) -> Option<bool> 
     (!open).then_some(unit)
 }
 
-/// Whether the query keeps within its bounds. Every criterion that lists others counts as one too. There is room for what makes a
-/// portion of a search: all of it, among some uids.
+/// Checks the depth and the number of criteria, counting operators too. The limits leave room for
+/// the AND and the UID set that restrict a search to one batch.
 fn check(query: &Query) -> Result<(), Refusal> {
     const PORTION: usize = 2;
     let mut nodes = 0;

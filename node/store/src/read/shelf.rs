@@ -1,11 +1,11 @@
-//! What is worth keeping in memory as long as there is room.
+//! A size-bounded LRU cache.
 
 use std::{collections::HashMap, hash::Hash, sync::Arc};
 
 use parking_lot::Mutex;
 
-/// Values by key. Beyond so many bytes together, what was not asked for longest is forgotten; what somebody reads at the moment stays.
-/// Cheap to clone.
+/// A cache that evicts the least recently used values when their total size exceeds a limit. Values
+/// that are in use are never evicted. Cheap to clone.
 pub(crate) struct Shelf<K, V> {
     most: usize,
     inner: Arc<Mutex<Inner<K, V>>>,
@@ -14,7 +14,7 @@ pub(crate) struct Shelf<K, V> {
 struct Inner<K, V> {
     places: HashMap<K, Place<V>>,
     bytes: usize,
-    /// Counts the questions.
+    /// A logical clock that counts lookups.
     now: u64,
 }
 
@@ -31,13 +31,13 @@ impl<K, V> Clone for Shelf<K, V> {
 }
 
 impl<K: Copy + Eq + Hash, V: Default> Shelf<K, V> {
-    /// With room for so many bytes.
     pub(crate) fn new(most: usize) -> Self {
         let inner = Inner { places: HashMap::new(), bytes: 0, now: 0 };
         Self { most, inner: Arc::new(Mutex::new(inner)) }
     }
 
-    /// What there is, or something empty to be filled. Whoever has filled it says so to [`Shelf::weigh`].
+    /// Returns the cached value, or inserts an empty one. A caller that fills the value must report
+    /// its size to [`LruCache::set_size`].
     pub(crate) fn get(&self, key: K) -> Arc<Mutex<V>> {
         let mut inner = self.inner.lock();
         inner.now += 1;
@@ -51,19 +51,19 @@ impl<K: Copy + Eq + Hash, V: Default> Shelf<K, V> {
         place.value.clone()
     }
 
-    /// Whether there is something, or somebody fills it at the moment.
+    /// Returns whether the key has a value, which may still be being filled.
     pub(crate) fn has(&self, key: &K) -> bool {
         self.inner.lock().places.contains_key(key)
     }
 
-    /// The value of a key has so many bytes now.
+    /// Records the size of a value and evicts entries if the limit is exceeded.
     pub(crate) fn weigh(&self, key: K, bytes: usize) {
         let mut inner = self.inner.lock();
         let Some(place) = inner.places.get_mut(&key) else { return };
         let before = std::mem::replace(&mut place.bytes, bytes);
         inner.bytes = inner.bytes - before + bytes;
         if inner.bytes > self.most {
-            // some room at once, so that this is not to be done each time
+            // Evict below the limit, so that eviction does not run on every call.
             let enough = self.most - self.most / 8;
             let mut oldest: Vec<_> =
                 inner.places.iter().map(|(key, place)| (place.asked, *key)).collect();
@@ -81,7 +81,8 @@ impl<K: Copy + Eq + Hash, V: Default> Shelf<K, V> {
     }
 }
 
-/// Makes room for so many more. A list that is kept for long grows by an eighth: doubled, much of it would be empty.
+/// Reserves space for `more` elements. A long-lived vector grows by an eighth, because doubling
+/// would waste much of it.
 pub(super) fn make_room<T>(list: &mut Vec<T>, more: usize) {
     if list.capacity() - list.len() < more {
         list.reserve_exact(more.max(list.len() / 8));
@@ -104,11 +105,11 @@ mod tests {
         shelf.weigh(2, 800);
         assert_eq!(*shelf.get(2).lock(), 12);
         assert_eq!(*shelf.get(1).lock(), 0);
-        // what is too large alone is not kept
+        // A value that exceeds the limit by itself is evicted.
         shelf.weigh(2, 2000);
         assert_eq!(*shelf.get(2).lock(), 0);
         assert!(shelf.inner.lock().bytes <= 1000);
-        // unless somebody reads it
+        // A value that is in use is kept even then.
         let reading = shelf.get(3);
         *reading.lock() = 13;
         shelf.weigh(3, 2000);

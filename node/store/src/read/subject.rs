@@ -1,20 +1,20 @@
-//! The base subject (RFC 5256 §2.1): what conversations have in common. Takes time in proportion to the length.
+//! Extracts the base subject (RFC 5256 §2.1) in time proportional to the length of the subject.
 
-/// The base subject of a folded subject, and whether it is that of an answer or a forwarded message.
+/// Returns the base subject of a folded subject, and whether the message is a reply or forward.
 pub(super) fn base(subject: &str) -> (&str, bool) {
     let (mut rest, mut answers) = (subject, false);
     loop {
-        // step 2
+        // Step 2.
         rest = rest.trim_end();
         while let Some(before) = rest.strip_suffix("(fwd)") {
             (rest, answers) = (before.trim_end(), true);
         }
-        // steps 3 to 5
+        // Steps 3 to 5.
         while let Some(behind) = leader(rest) {
             (rest, answers) = (behind, true);
         }
         rest = without_blobs(rest);
-        // step 6
+        // Step 6.
         match rest.strip_prefix("[fwd:").and_then(|inner| inner.strip_suffix(']')) {
             Some(inner) => (rest, answers) = (inner, true),
             None => return (rest, answers),
@@ -22,7 +22,7 @@ pub(super) fn base(subject: &str) -> (&str, bool) {
     }
 }
 
-/// What is behind `[list] re[2]:`.
+/// Returns the text after a leader such as `[list] re[2]:`.
 fn leader(text: &str) -> Option<&str> {
     let mut rest = text.trim_start();
     while let Some(behind) = blob(rest) {
@@ -32,7 +32,7 @@ fn leader(text: &str) -> Option<&str> {
     blob(rest).unwrap_or(rest).strip_prefix(':')
 }
 
-/// Without `[list]` at the beginning, unless that is all.
+/// Strips leading blobs such as `[list]`, unless nothing would remain.
 fn without_blobs(text: &str) -> &str {
     let mut rest = text.trim_start();
     while let Some(behind) = blob(rest).filter(|behind| !behind.is_empty()) {
@@ -41,7 +41,7 @@ fn without_blobs(text: &str) -> &str {
     rest
 }
 
-/// What is behind `[…]` and spaces.
+/// Returns the text after a leading `[…]` and spaces.
 fn blob(text: &str) -> Option<&str> {
     let inner = text.strip_prefix('[')?;
     let end = inner.find(['[', ']'])?;

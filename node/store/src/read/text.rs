@@ -1,5 +1,5 @@
-//! A message as text to be searched: decoded, folded, bounded. The full-text indexes have this text: where it changes, so must
-//! their format.
+//! Extracts the searchable text of a message: decoded, folded and bounded in size. The full-text
+//! indexes are built from this text, so any change to it requires a new index format version.
 
 use std::{cell::OnceCell, ops::Range};
 
@@ -12,10 +12,10 @@ use posthouse_mime::{Header, decode_words, quoted_printable};
 use super::fold::fold;
 use crate::{Part, Structure};
 
-/// Decoded text of one message that is looked at, in bytes.
+/// The maximum size of the decoded text that is searched per message.
 const MAX_TEXT: usize = 16 << 20;
 
-/// All that is looked for is folded.
+/// A message that is decoded lazily for searching. All search strings must be folded.
 pub(super) struct MessageText<'a> {
     message: &'a [u8],
     headers: OnceCell<Vec<(String, String)>>,
@@ -43,7 +43,7 @@ impl<'a> MessageText<'a> {
         self.headers().iter().any(in_header)
     }
 
-    /// The text of the first field of this name, as it is written.
+    /// Returns the undecoded text of the first header field with this name.
     pub(super) fn field(&self, name: &str) -> Option<String> {
         let header = Header::of(self.message);
         let field = header.all(name).next()?;
@@ -55,13 +55,14 @@ impl<'a> MessageText<'a> {
     }
 }
 
-/// What the full-text index has of a message.
+/// The text of a message that goes into the full-text index.
 pub(crate) struct Searchable {
-    /// Subject, From, To, Cc and Bcc, folded.
+    /// The folded Subject, From, To, Cc and Bcc fields.
     pub fields: [String; 5],
-    /// Not folded. With `names` it is all that a search in the body looks at.
+    /// The body text, not folded. Together with `names`, it is everything that a body search
+    /// examines.
     pub body: String,
-    /// Of attachments.
+    /// The names of the attachments.
     pub names: String,
 }
 
@@ -85,7 +86,7 @@ impl Searchable {
     }
 }
 
-/// Names in lower case and folded values.
+/// Returns the header fields with lower-case names and folded values.
 fn fields(header: &Header<'_>) -> impl Iterator<Item = (String, String)> {
     header
         .fields()
@@ -95,7 +96,8 @@ fn fields(header: &Header<'_>) -> impl Iterator<Item = (String, String)> {
 /// The text of all parts, with the names of attachments.
 struct Body {
     text: String,
-    /// Of a text that is all ASCII: what is not in there need not be looked for in the folded one.
+    /// The lower-case text, if it is all ASCII. A word that is missing from it cannot be in the
+    /// folded text, which saves folding.
     lower: Option<String>,
     folded: OnceCell<String>,
 }
@@ -119,7 +121,8 @@ impl Body {
     }
 }
 
-/// Appends the text of a part and of those in it, and notes where their names are. The depth is bounded by [`Structure::MAX_DEPTH`].
+/// Appends the text of a part and its descendants, and records the ranges of their names. The
+/// recursion depth is bounded by [`MessageStructure::MAX_DEPTH`].
 fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range<usize>>) {
     if text.len() > MAX_TEXT {
         return;
@@ -146,7 +149,7 @@ fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range
     }
 }
 
-/// What a part is called: by its file name, its old `name`, and its description.
+/// Returns the file name, the legacy `name` parameter and the description of a part.
 fn names(part: &Part) -> impl Iterator<Item = String> {
     [part.file_name(), part.param("name"), part.description.clone()].into_iter().flatten()
 }
@@ -156,7 +159,7 @@ fn decode_part(message: &[u8], part: &Part) -> String {
     if part.subtype == "html" { html_to_text(&text) } else { text }
 }
 
-/// The characters of a part, with its markup.
+/// Returns the decoded text of a part, including any markup.
 pub(super) fn part_text(message: &[u8], part: &Part) -> String {
     let raw = message.get(part.body as usize..part.end as usize).unwrap_or_default();
     let raw = raw.get(..MAX_TEXT).unwrap_or(raw);
@@ -168,7 +171,8 @@ pub(super) fn part_text(message: &[u8], part: &Part) -> String {
     decoded(bytes.as_deref().unwrap_or(raw), part.param("charset").as_deref())
 }
 
-/// In its charset; where that is unknown or does not fit, UTF-8 or Windows-1252.
+/// Decodes bytes in their declared charset. If the charset is unknown or does not fit, UTF-8 and
+/// then Windows-1252 are used.
 fn decoded(bytes: &[u8], charset: Option<&str>) -> String {
     let named = charset.and_then(|charset| charset_decoder(charset.as_bytes()));
     let text = named.map(|decode| decode(bytes));

@@ -1,5 +1,6 @@
-//! What searching and sorting ask of the messages of whole folders, kept in memory: texts that come from the stored envelopes, and
-//! references from the headers. Messages never change, so it only grows; what is lost is computed again.
+//! Caches, for whole folders, the header fields that searching and sorting need: values from the
+//! stored envelopes, and references from the message headers. Messages are immutable, so entries
+//! are only appended to, and evicted entries are recomputed.
 
 use std::sync::Arc;
 
@@ -21,40 +22,43 @@ use crate::{
     rows::{FolderRow, cached, signed},
 };
 
-/// Memory for the texts of all folders, in bytes: some 100,000 messages with subjects, senders and references.
+/// The memory for all folders, which holds the subjects, senders and references of about 100,000
+/// messages.
 const ROOM: usize = 32 << 20;
-/// Bytes of one folder's texts beyond which new ones are cut to [`SHORT`]: a search then reads the message.
+/// The size of one folder's column beyond which new values are truncated to [`TRUNCATED_BYTES`]. A
+/// search then reads the message.
 const LARGE: usize = 32 << 20;
 const SHORT: usize = 16;
-/// Messages of which texts are made in one go: others who read the database wait no longer than that takes.
+/// The number of messages that are loaded per batch, which bounds the delay for other database
+/// readers.
 const STEP: usize = 2_000;
-/// The same where each message is a place on the disk.
+/// The batch size when each message requires a disk read.
 const STEP_ON_DISK: usize = 100;
 
-/// Which text.
+/// A header-derived value that can be cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Text {
-    /// Folded.
+    /// The folded subject.
     Subject,
-    /// Names and addresses, folded.
+    /// The folded display names and addresses.
     From,
     To,
     Cc,
     Bcc,
     MessageId,
     InReplyTo,
-    /// Of the first address, for sorting: what is before the `@`.
+    /// The local part of the first address, for sorting.
     FromMailbox,
     ToMailbox,
     CcMailbox,
-    /// The name, or else the address (RFC 5957 §3).
+    /// The display name, or else the address (RFC 5957 §3).
     FromDisplay,
     ToDisplay,
-    /// Hashes of message ids: see [`references`].
+    /// The hashes of the message ids. See [`references`].
     References,
 }
 
-/// The texts of all folders. Cheap to clone.
+/// The cached header fields of all folders. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Texts(Shelf<(FolderId, Text), Column>);
 
@@ -64,12 +68,12 @@ impl Default for Texts {
     }
 }
 
-/// One text of each message of a folder, ascending by uid.
+/// The values of one field for all messages of a folder, in ascending UID order.
 #[derive(Default)]
 pub(crate) struct Column {
     rows: Vec<Row>,
     bytes: Vec<u8>,
-    /// Messages from here on are not in it.
+    /// The first UID that has not been loaded.
     next: Uid,
 }
 
@@ -77,11 +81,11 @@ pub(crate) struct Column {
 struct Row {
     uid: Uid,
     end: u32,
-    /// It was not cut, and nothing in it could not be read.
+    /// The value was not truncated and was decoded without errors.
     whole: bool,
 }
 
-/// Some texts of one folder, for one request.
+/// The columns of one folder that one request uses.
 #[derive(Clone)]
 pub(crate) struct Columns {
     texts: Texts,
@@ -90,9 +94,9 @@ pub(crate) struct Columns {
 }
 
 impl Texts {
-    /// Those texts, as far as they are there.
+    /// Returns the requested columns, which may not be fully loaded yet.
     pub(crate) fn of(&self, folder: FolderId, mut wanted: Vec<Text>) -> Columns {
-        // in one order, so that nobody waits for the other
+        // A fixed locking order prevents deadlocks.
         wanted.sort_unstable();
         wanted.dedup();
         let columns = wanted.into_iter().map(|text| (text, self.0.get((folder, text)))).collect();
@@ -101,7 +105,7 @@ impl Texts {
 }
 
 impl Columns {
-    /// Adds some messages; whether all are there.
+    /// Loads one batch of messages and returns whether all columns are complete.
     pub(crate) fn fill(
         &self,
         db: &Connection,
@@ -126,17 +130,17 @@ impl Columns {
         Ok(true)
     }
 
-    /// To read in.
+    /// Locks the columns for reading.
     pub(crate) fn open(&self) -> Open<'_> {
         Open(self.columns.iter().map(|(text, column)| (*text, column.lock(), 0)).collect())
     }
 }
 
-/// Texts that are being read, best by ascending uid.
+/// Locked columns, which are fastest to read in ascending UID order.
 pub(crate) struct Open<'a>(Vec<(Text, MutexGuard<'a, Column>, usize)>);
 
 impl Open<'_> {
-    /// All uids that there is a text of.
+    /// Returns all UIDs that have a cached value.
     pub(crate) fn uids(&self) -> Vec<Uid> {
         let first = self.0.first();
         first
@@ -144,7 +148,8 @@ impl Open<'_> {
             .unwrap_or_default()
     }
 
-    /// The uids whose text has some words in it, and those of which only the message tells: in one pass over all texts.
+    /// Searches a column in one pass. Returns the UIDs whose value contains the string, and the
+    /// UIDs whose messages must be read to decide.
     pub(crate) fn with(&self, text: Text, words: &str) -> Option<(UidSet, UidSet)> {
         let (_, column, _) =
             self.0.iter().find(|(known, ..)| *known == text && !words.is_empty())?;
@@ -165,11 +170,11 @@ impl Open<'_> {
         Some((found, open))
     }
 
-    /// The text, and whether it is whole; `None` if it is not known.
+    /// Returns a value and whether it is complete, or `None` if it is not cached.
     pub(crate) fn get(&mut self, text: Text, uid: Uid) -> Option<(&[u8], bool)> {
         let (_, column, at) = self.0.iter_mut().find(|(known, ..)| *known == text)?;
         let is_here = |at: &usize| column.rows.get(*at).is_some_and(|row| row.uid == uid);
-        // mostly the next one, or the same once more for another criterion
+        // The requested row is usually the next one, or the same one for another criterion.
         let near = [*at, at.saturating_sub(1)].into_iter().find(is_here);
         *at = match near {
             Some(near) => near,
@@ -257,10 +262,10 @@ const WITH_HEADER: &str = "SELECT i.uid, s.bytes, b.hash, m.bytes
      LEFT JOIN small_bodies m ON m.body = i.body
      WHERE i.folder = ? AND i.uid >= ? ORDER BY i.uid LIMIT ?";
 
-/// Name, mailbox and host.
+/// The display name, local part and domain of an address.
 type Address<'a> = (Option<&'a str>, Option<&'a str>, Option<&'a str>);
 
-/// A stored [`crate::MailEnvelope`], read in place.
+/// A stored [`crate::MailEnvelope`], deserialised without copying.
 #[derive(Default, serde::Deserialize)]
 pub(super) struct Envelope<'a> {
     pub(super) date: Option<&'a str>,
@@ -278,12 +283,12 @@ pub(super) struct Envelope<'a> {
 }
 
 impl<'a> Envelope<'a> {
-    /// Of an encoded structure, which begins with it.
+    /// Decodes the envelope at the start of an encoded structure.
     pub(super) fn decode(structure: &'a [u8]) -> Self {
         postcard::take_from_bytes(structure).map(|(envelope, _)| envelope).unwrap_or_default()
     }
 
-    /// Only date and subject, which come first.
+    /// Decodes only the date and the subject, which come first.
     pub(super) fn beginning(structure: &'a [u8]) -> Self {
         let fields =
             postcard::take_from_bytes::<(Option<&str>, Option<i64>, Option<&str>)>(structure);
@@ -291,12 +296,12 @@ impl<'a> Envelope<'a> {
         Self { date, subject, ..Self::default() }
     }
 
-    /// A text, and whether that is all of it.
+    /// Returns the folded value of a field and whether it is complete.
     pub(super) fn text(&self, text: Text) -> (Vec<u8>, bool) {
         let mut folded = Vec::new();
         let mut whole = true;
         let mut add = |value: &str| {
-            // an older program could not read it
+            // A replacement character means that an older release could not decode the value.
             whole &= !value.contains(char::REPLACEMENT_CHARACTER);
             fold_into(&decode_words(value), &mut folded);
         };
@@ -312,7 +317,7 @@ impl<'a> Envelope<'a> {
             Text::ToDisplay => add(&display(&self.to)),
             Text::References => {}
         }
-        // the rest of a long list is in the message alone
+        // The stored envelope truncates long address lists.
         (folded, whole && self.addresses(text).len() < Structure::MAX_ADDRESSES)
     }
 
@@ -327,7 +332,7 @@ impl<'a> Envelope<'a> {
     }
 }
 
-/// As it is written in a header: `Anna Berg <anna@example.net>, ben@example.net`.
+/// Writes addresses in header syntax: `Anna Berg <anna@example.net>, ben@example.net`.
 fn all(addresses: &[Address<'_>], add: &mut dyn FnMut(&str)) {
     for (at, (name, mailbox, host)) in addresses.iter().enumerate() {
         add(if at > 0 { ", " } else { "" });

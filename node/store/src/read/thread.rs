@@ -1,29 +1,30 @@
-//! Conversations (RFC 5256 §3). Whatever messages claim to answer, work grows with their number and that of their references: links are
-//! only ever added, each one is tried once, and loops are found without going along them.
+//! Implements THREAD (RFC 5256 §3). Whatever the references claim, the work grows only with the
+//! number of messages and references: links are only added, each is tried once, and loops are
+//! detected without traversing them.
 
 use std::collections::HashMap;
 
 use super::references::HASH;
 use crate::{Threading, Uid};
 
-/// What is to be known of a message.
+/// The data of one message that threading needs.
 pub(crate) struct Message<'a> {
     pub uid: Uid,
-    /// Sent date, in seconds.
+    /// The sent date in seconds.
     pub sent: i64,
-    /// Its base subject.
+    /// The base subject.
     pub subject: &'a str,
-    /// Whether the subject is that of an answer or a forwarded message.
+    /// Whether the subject marks a reply or forward.
     pub answers: bool,
-    /// See [`super::references::of`].
+    /// See [`super::references::reference_hashes`].
     pub references: &'a [u8],
 }
 
-/// A message by its place, or what stands for one that is not there.
+/// The index of a message, or of a dummy for a missing message.
 type Node = usize;
 const NONE: Node = usize::MAX;
 
-/// Messages in order with their depth; uid 0 stands for a common parent that is not there.
+/// Returns the messages in thread order with their depths. UID 0 stands for a dummy parent.
 pub(crate) fn threads(messages: &[Message<'_>], how: Threading) -> Vec<(Uid, u32)> {
     let forest = match how {
         Threading::OrderedSubject => by_subject(messages),
@@ -36,22 +37,23 @@ pub(crate) fn threads(messages: &[Message<'_>], how: Threading) -> Vec<(Uid, u32
     forest.flatten()
 }
 
-/// Who answers whom, with places for messages that are only named.
+/// The parent of each message, with dummy nodes for messages that are only referenced.
 struct Links {
     parent: Vec<Node>,
-    /// On the way to the root of the tree; short cuts are made while looking.
+    /// A union-find pointer towards the root of the tree, which lookups compress.
     up: Vec<Node>,
 }
 
 impl Links {
-    /// Step 1. First what each message says of itself, then what others say of it.
+    /// Performs step 1. Each message's own parent is linked first, followed by the links that other
+    /// messages' references imply.
     fn of(messages: &[Message<'_>]) -> Self {
         let nodes: Vec<Node> = (0..messages.len()).collect();
         let mut links = Self { parent: vec![NONE; nodes.len()], up: nodes };
         let mut places: HashMap<[u8; HASH], Node> = HashMap::with_capacity(messages.len());
         for (node, message) in messages.iter().enumerate() {
             let own = message.references.first_chunk().copied().filter(|own| *own != [0; HASH]);
-            // of two with one id the first has it
+            // If two messages have the same id, the first one keeps it.
             if let Some(own) = own {
                 places.entry(own).or_insert(node);
             }
@@ -90,7 +92,7 @@ impl Links {
         self.up.len() - 1
     }
 
-    /// Unless the child has a parent, or the parent is below it.
+    /// Links two nodes, unless the child already has a parent or the link would create a loop.
     fn link(&mut self, parent: Node, child: Node) {
         if self.parent[child] == NONE && self.root(parent) != child {
             self.parent[child] = parent;
@@ -106,7 +108,7 @@ impl Links {
         node
     }
 
-    /// Step 3: what stands for messages that are not there goes, but for common parents at the top.
+    /// Performs step 3: removes dummies, except for those that are a common parent at the root.
     fn prune<'a>(mut self, messages: &'a [Message<'a>]) -> Forest<'a> {
         let mut forest = Forest::of(messages);
         let mut dummies: HashMap<Node, Vec<Node>> = HashMap::new();
@@ -139,10 +141,10 @@ impl Links {
     }
 }
 
-/// Conversations that are being put in order.
+/// The threads while they are being merged and sorted.
 struct Forest<'a> {
     messages: &'a [Message<'a>],
-    /// Nodes beyond the messages stand for common parents.
+    /// The children of each node. Nodes beyond the messages are dummies.
     children: Vec<Vec<Node>>,
     top: Vec<Node>,
 }
@@ -161,7 +163,7 @@ impl<'a> Forest<'a> {
         node >= self.messages.len()
     }
 
-    /// The message, or the first child of a dummy.
+    /// Returns the message of a node, or the first child of a dummy.
     fn first(&self, node: Node) -> Option<&'a Message<'a>> {
         self.messages.get(node).or_else(|| {
             let children = self.children.get(node)?.iter();
@@ -176,7 +178,7 @@ impl<'a> Forest<'a> {
         self.top = top.into_iter().map(|(_, node)| node).collect();
     }
 
-    /// The subject of a conversation, unless it is empty.
+    /// Returns the base subject of a thread, unless it is empty.
     fn subject(&self, node: Node) -> Option<&'a str> {
         self.first(node).map(|first| first.subject).filter(|subject| !subject.is_empty())
     }
@@ -185,7 +187,7 @@ impl<'a> Forest<'a> {
         self.messages.get(node).is_some_and(|message| message.answers)
     }
 
-    /// Steps 4 and 5.
+    /// Performs steps 4 and 5.
     fn merge_subjects(&mut self) {
         self.sort_top();
         let top = std::mem::take(&mut self.top);
@@ -199,7 +201,7 @@ impl<'a> Forest<'a> {
                 table.insert(subject, *node);
             }
         }
-        // those that have gone below another one
+        // Marks the roots that have been merged into another thread.
         let mut gone = vec![false; self.children.len()];
         for (node, subject) in top.iter().zip(&subjects) {
             let Some(subject) = subject else { continue };
@@ -224,7 +226,8 @@ impl<'a> Forest<'a> {
         self.top.extend(top.into_iter().filter(|node| !gone[*node]));
     }
 
-    /// Step 6, and everything in order. Without recursion: conversations may be as deep as there are messages.
+    /// Performs step 6 and flattens the forest. It does not recurse, because a thread can be as
+    /// deep as there are messages.
     fn flatten(mut self) -> Vec<(Uid, u32)> {
         let messages = self.messages;
         for children in &mut self.children {
@@ -241,12 +244,12 @@ impl<'a> Forest<'a> {
     }
 }
 
-/// By sent date, then by place in the folder.
+/// Returns the sort key: the sent date, then the position in the folder.
 fn order(message: &Message<'_>) -> (i64, Uid) {
     (message.sent, message.uid)
 }
 
-/// ORDEREDSUBJECT: the first message of a subject has all others as children.
+/// Implements ORDEREDSUBJECT: the first message with a subject is the parent of all others.
 fn by_subject<'a>(messages: &'a [Message<'a>]) -> Forest<'a> {
     let mut forest = Forest::of(messages);
     let mut nodes: Vec<Node> = (0..messages.len()).collect();

@@ -1,4 +1,4 @@
-//! Reading the trail of a mailbox.
+//! Reads the audit log of a mailbox.
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::decode_words;
@@ -12,7 +12,7 @@ use crate::{
     trail::Traces,
 };
 
-/// Bytes of rows in one portion, about.
+/// The approximate maximum size of the rows in one chunk.
 const BYTES: usize = 512 << 10;
 
 pub(super) fn decoded(summary: Summary) -> Summary {
@@ -20,7 +20,7 @@ pub(super) fn decoded(summary: Summary) -> Summary {
     Summary { subject: decode(&summary.subject), sender: decode(&summary.sender), ..summary }
 }
 
-/// Whether a folded text is in it.
+/// Returns whether the summary contains a folded text.
 pub(super) fn has(summary: &Summary, text: &str) -> bool {
     is_in([&summary.subject, &summary.sender, &summary.message_id], text)
 }
@@ -69,13 +69,13 @@ pub(super) fn page(
     Ok(TrailPage { traces, next: None })
 }
 
-/// The number of the last line; 0 if there is none.
+/// Returns the number of the last record, or 0 if the log is empty.
 pub(crate) fn last(db: &Connection, mailbox: &MailboxRow) -> Result<u64, Stop> {
     let sql = "SELECT coalesce(max(number), 0) FROM trail WHERE mailbox = ?";
     Ok(unsigned(cached(db, sql)?.query_row([mailbox.row], |row| row.get(0))?))
 }
 
-/// A portion of the rows behind a number, ascending.
+/// Returns a chunk of the rows after a number, in ascending order.
 pub(crate) fn rows(
     db: &Connection,
     mailbox: &MailboxRow,

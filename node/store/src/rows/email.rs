@@ -1,4 +1,4 @@
-//! Rows of emails, and of what is noted of their mailboxes and folders.
+//! The database rows of emails, and of the email state of mailboxes and folders.
 
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
@@ -8,10 +8,10 @@ use crate::{
     ThreadId, Uid, outcome::Stop,
 };
 
-/// An email. It has a copy of its item, so that lists need no second table.
+/// An email. The row includes a copy of its item, so that queries need no join.
 #[derive(Clone, Debug)]
 pub(crate) struct EmailRow {
-    /// [`ItemRow::modseq`] is when the email got this item.
+    /// The item. Its [`ItemRow::modseq`] is the modseq at which the email became this item.
     pub item: ItemRow,
     pub mailbox: i64,
     pub id: EmailId,
@@ -35,7 +35,7 @@ impl EmailRow {
         })
     }
 
-    /// Those for which a condition with two values holds.
+    /// Returns the rows that an SQL clause with two parameters selects.
     pub(crate) fn all(db: &Connection, by: &str, values: [i64; 2]) -> rusqlite::Result<Vec<Self>> {
         let sql = format!("SELECT {} FROM emails {by}", Self::COLUMNS);
         cached(db, &sql)?.query_map(values, Self::read)?.collect()
@@ -66,7 +66,7 @@ impl EmailRow {
         Self::all(db, by, [mailbox, signed(thread.0)])
     }
 
-    /// Its folder, unless it is about to be expunged.
+    /// Returns the email's folder, unless the email has \Deleted.
     pub(crate) fn shown_in(&self) -> Option<FolderId> {
         (!self.item.has(Flags::DELETED)).then_some(self.folder)
     }
@@ -84,7 +84,7 @@ impl EmailRow {
 }
 
 impl EmailNumbers {
-    /// `None` as long as nobody has asked for emails of the mailbox.
+    /// Loads the counters, or returns `None` if the mailbox's emails have never been requested.
     pub(crate) fn load(db: &Connection, mailbox: i64) -> rusqlite::Result<Option<Self>> {
         let sql = "SELECT next_id, state, horizon, folders_state, folders_horizon, logged
                    FROM email_mailboxes WHERE mailbox = ?";
@@ -117,19 +117,20 @@ impl EmailNumbers {
     }
 }
 
-/// What is noted of a folder, and what follows from its emails.
+/// A tracked folder with the counters derived from its emails.
 #[derive(Clone, Debug)]
 pub(crate) struct NotedRow {
     pub noted: NotedFolder,
     pub counts: EmailCounts,
-    /// Items that have ids, those with \Deleted too.
+    /// The number of items that have email ids, including those with \Deleted.
     pub numbered: u32,
-    /// All items from the first uid to the last one have ids: nobody needs to look there.
+    /// The inclusive UID range in which all items have email ids, which therefore need not be
+    /// scanned.
     pub span: (Uid, Uid),
 }
 
 impl NotedRow {
-    /// Ascending by folder.
+    /// Returns the rows of a mailbox, sorted by folder id.
     pub(crate) fn all(db: &Connection, mailbox: i64) -> rusqlite::Result<Vec<Self>> {
         let sql = "SELECT folder, label, born, named, counted, gone, emails, unread, threads,
                           unread_threads, numbered, low, high
@@ -158,7 +159,7 @@ impl NotedRow {
         cached(db, sql)?.query_map([mailbox], read)?.collect()
     }
 
-    /// The one of a folder among [`Self::all`].
+    /// Finds a folder in the result of [`Self::all`].
     pub(crate) fn of(all: &[Self], folder: FolderId) -> Option<&Self> {
         all.get(all.binary_search_by_key(&folder, |row| row.noted.folder).ok()?)
     }
@@ -177,7 +178,8 @@ impl NotedFolder {
         Ok(())
     }
 
-    /// Notes that differ from the folders of mail as they are, as they would be at this modseq.
+    /// Compares the tracked state with the current mail folders, and returns the entries that must
+    /// be updated at the modseq `now`.
     pub(crate) fn news(folders: &[Folder], noted: &[NotedRow], now: ModSeq) -> Vec<Self> {
         let mut news = Vec::new();
         for folder in folders {

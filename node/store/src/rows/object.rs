@@ -1,4 +1,4 @@
-//! Rows of objects.
+//! The database rows of objects.
 
 use posthouse_mime::{Facts, ObjectKind};
 use rusqlite::{Connection, Row, params};
@@ -9,11 +9,10 @@ use crate::{DeviceId, FolderId, ObjectId, ObjectRow};
 const KINDS: [ObjectKind; 5] =
     [ObjectKind::Event, ObjectKind::Task, ObjectKind::Note, ObjectKind::Contact, ObjectKind::Group];
 
-/// Of a table called `o`.
+/// The columns of the objects table under the alias `o`.
 pub(crate) const COLUMNS: &str =
     "o.id, o.name, o.uid, o.ident, o.kind, o.first, o.last, o.flags, o.born, o.modseq, o.schedule,
      o.made_by, o.changed_by";
-/// How many they are.
 pub(crate) const WIDTH: usize = 13;
 
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ObjectRow> {
@@ -42,7 +41,8 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ObjectRow> {
     })
 }
 
-/// Writes it. What has its name or its UID in the folder goes: it is an older state of something that has changed since.
+/// Writes an object. Any row in the folder with the same name or UID is replaced, because it is an
+/// outdated state.
 pub(crate) fn put(db: &Connection, folder: FolderId, object: &ObjectRow) -> rusqlite::Result<()> {
     let ObjectRow { id, name, uid, facts, born, modseq, schedule, made_by, changed_by } = object;
     let kind = KINDS.iter().position(|kind| *kind == facts.kind).unwrap_or(0) as u8;

@@ -1,5 +1,6 @@
-//! Sacks: the hidden folders that a bin consists of. Each has items of one other folder, in the order in which they were deleted. What
-//! else is known of them stands in its properties, so that it goes wherever folders go.
+//! Recoverable items are stored in hidden recovery folders. Each holds the items deleted from one
+//! folder, in deletion order. All other metadata is in the folder's properties, so it is copied
+//! wherever folders are copied.
 
 use std::collections::BTreeMap;
 
@@ -12,25 +13,26 @@ use crate::{
     machine::names::INBOX, trail::line,
 };
 
-/// How the names of sacks begin. No folder of mail can be called so.
+/// The name prefix of recovery folders, which no mail folder can have.
 pub(crate) const ROOT: &str = "/bin/";
-/// The viewer of properties that are the store's own: no account has such an id.
+/// The viewer of store-internal properties. No account has this id.
 pub(crate) const OWN: [u8; 16] = [0xff; 16];
-/// Name of the property that has the [`Label`]. It sorts behind those of [`Stamp`]s.
+/// The name of the property that holds the [`RecoveryLabel`]. It sorts after the names of
+/// [`UidStamp`] properties.
 const LABEL: &str = "from";
 
-/// How a sack came to be.
+/// The kind of deletion that a recovery folder holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    /// Items were deleted.
+    /// Individual items were deleted.
     Items,
-    /// It is the folder itself, which was deleted.
+    /// The whole folder was deleted and became the recovery folder.
     Whole,
-    /// Items were deleted of which there is something newer.
+    /// Items were deleted because a newer version replaced them.
     Replaced,
 }
 
-/// Where the items of a sack were.
+/// The origin of the items in a recovery folder.
 #[derive(Clone, Debug)]
 pub(crate) struct Label {
     pub kind: Kind,
@@ -44,7 +46,8 @@ impl Label {
         Self { kind, from: folder.id, purpose: folder.purpose, name: folder.name.clone() }
     }
 
-    /// A sack has none if its mailbox lost the other store in the middle of a move.
+    /// Loads the label. A default is returned if it is missing, which happens if the other store
+    /// was lost during a mailbox move.
     pub(crate) fn load(db: &Connection, sack: FolderId) -> rusqlite::Result<Self> {
         let read = |text: String| {
             let mut words = text.splitn(4, ' ');
@@ -65,8 +68,9 @@ impl Label {
     }
 }
 
-/// A time at a uid. In a sack: the items from this one on, up to the next stamp, were deleted then. In a folder of mail: those below
-/// it were there by then.
+/// A timestamp attached to a UID. In a recovery folder, the items from this UID up to the next
+/// stamp were deleted at that time. In a mail folder, the items below this UID had arrived by that
+/// time.
 #[derive(Clone, Debug)]
 pub(crate) struct Stamp {
     pub uid: Uid,
@@ -77,7 +81,7 @@ pub(crate) struct Stamp {
 impl Stamp {
     const WHERE: &str = "FROM properties WHERE folder = ? AND viewer = ? AND name < ':'";
 
-    /// Ascending by uid.
+    /// Returns the stamps of a folder in ascending UID order.
     pub(crate) fn all(db: &Connection, folder: FolderId) -> rusqlite::Result<Vec<Self>> {
         cached(db, &format!("SELECT name, value {} ORDER BY name", Self::WHERE))?
             .query_map(params![signed(folder.0), OWN], Self::read)?
@@ -114,7 +118,7 @@ impl Stamp {
         put(db, folder, &format!("{:010}", self.uid), &format!("{} {}", self.at.0, self.by))
     }
 
-    /// Forgets those from one uid to another.
+    /// Deletes the stamps in an inclusive UID range.
     pub(crate) fn forget(
         db: &Connection,
         folder: FolderId,
@@ -142,7 +146,8 @@ fn property(
         .optional()
 }
 
-/// What people call a folder with this use and name; `id` has its properties.
+/// Returns the display name of a folder with this special use and name. `id` is the folder that
+/// holds its properties.
 pub(crate) fn title(
     db: &Connection,
     id: FolderId,
@@ -156,20 +161,21 @@ pub(crate) fn title(
     Ok(property(db, id, [0; 16], Property::NAME)?.map_or_else(slug, |name| line(&name, 500)))
 }
 
-/// A sack with all that is known of it.
+/// A recovery folder with its metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct Sack {
     pub row: FolderRow,
     pub label: Label,
     pub origin: Origin,
-    /// Has the properties of the folder that the items were in: that one, as a sack or not, or else this one.
+    /// The folder that holds the original folder's properties: the original itself, even if it is
+    /// now a recovery folder, or else this one.
     pub described: FolderId,
-    /// When something was put in last.
+    /// The time at which items were last added.
     pub last: Timestamp,
 }
 
 impl Sack {
-    /// All of a mailbox, by id.
+    /// Returns all recovery folders of a mailbox, sorted by id.
     pub(crate) fn all(db: &Connection, mailbox: &MailboxRow) -> rusqlite::Result<Vec<Self>> {
         let folders = FolderRow::all(db, mailbox)?.into_iter();
         let folders: BTreeMap<_, _> = folders.map(|row| (row.folder.id, row)).collect();
@@ -194,14 +200,14 @@ impl Sack {
         Ok(sacks)
     }
 
-    /// Each deletion with the last uid that it may have.
+    /// Returns each deletion with the highest UID that it may cover.
     pub(crate) fn deletions(&self, db: &Connection) -> rusqlite::Result<Vec<(Stamp, Uid)>> {
         let stamps = Stamp::all(db, self.row.folder.id)?;
         let ends: Vec<Uid> = stamps.iter().skip(1).map(|next| next.uid.saturating_sub(1)).collect();
         Ok(stamps.into_iter().zip(ends.into_iter().chain([Uid::MAX])).collect())
     }
 
-    /// Uids that are picked, whether there are such items or not.
+    /// Returns the UIDs that the filter selects, whether or not such items exist.
     pub(crate) fn picked(&self, db: &Connection, pick: &Pick) -> rusqlite::Result<UidSet> {
         let Origin { name, title, is_gone, .. } = &self.origin;
         let is_below = |above: &str| name.strip_prefix(above).is_some_and(|r| r.starts_with('/'));
@@ -222,15 +228,15 @@ impl Sack {
     }
 }
 
-/// The envelope of a body, as it was found when that was stored.
+/// Returns the envelope of a body as it was parsed when the body was stored.
 pub(crate) fn envelope(db: &Connection, body: i64) -> rusqlite::Result<MailEnvelope> {
-    // a structure begins with it
+    // An encoded structure begins with the envelope.
     let read = |row: &Row<'_>| Ok(postcard::from_bytes(row.get_ref(0)?.as_blob()?).ok());
     let mut statement = cached(db, "SELECT bytes FROM structures WHERE body = ?")?;
     Ok(statement.query_row([body], read).optional()?.flatten().unwrap_or_default())
 }
 
-/// What people know the message by, still encoded.
+/// Returns the summary of a message, without decoding its encoded words.
 pub(crate) fn summary(db: &Connection, body: i64) -> rusqlite::Result<Summary> {
     let MailEnvelope { subject, from, message_id, .. } = envelope(db, body)?;
     let sender = from.into_iter().next().map_or_else(String::new, |from| {

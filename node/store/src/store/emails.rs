@@ -1,4 +1,5 @@
-//! Questions about emails: items get their ids first, as far as a short while allows, and the rest in the background.
+//! Serves read requests for emails. Items are first assigned ids for a bounded time, and the rest
+//! are assigned in the background.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,15 +21,15 @@ use crate::{
     },
 };
 
-/// Portions that a question waits for.
+/// The number of id assignment batches that a request waits for.
 const WAITED_FOR: usize = 4;
 
-/// Who gives ids at the moment.
+/// Coordinates the assignment of email ids.
 #[derive(Default)]
 pub(super) struct Numberers {
-    /// One at a time for a mailbox: the others would read the same messages.
+    /// One lock per mailbox, because concurrent tasks would read the same messages.
     turns: Mutex<BTreeMap<MailboxId, Weak<tokio::sync::Mutex<()>>>>,
-    /// Mailboxes for the background. One task works as long as there are any.
+    /// The mailboxes that are left for the background. One task runs while the set is not empty.
     backlog: Mutex<BTreeSet<MailboxId>>,
 }
 
@@ -43,7 +44,7 @@ impl Numberers {
 }
 
 impl Store {
-    /// [`Request::Emails`].
+    /// Executes [`Request::Emails`].
     pub(super) async fn emails(
         &self,
         mailbox: MailboxId,
@@ -59,12 +60,12 @@ impl Store {
         }
         let wants_structures = matches!(question, EmailQuestion::Get { structure: true, .. });
         let asked = Arc::new((among, question, found));
-        // mostly there is nothing to do first
+        // Usually all items already have ids.
         let mut answer = self.answer(mailbox, &asked, |view| view.is_current()).await?;
         if matches!(answer, Ok(None)) {
             let hindrance = match self.catch_up(mailbox).await {
                 Ok(done) => done.err().map(|refusal| Ok(Response::Refused(refusal))),
-                // a full disk keeps nobody from reading
+                // A full disk must not prevent reads.
                 Err(full @ Miss::Failed(StoreError::Storage(_))) => Some(Err(full)),
                 Err(miss) => return Err(miss),
             };
@@ -111,7 +112,7 @@ impl Store {
         Ok(())
     }
 
-    /// Looks up words and headers.
+    /// Evaluates the full-text and header conditions of a query.
     async fn look_up(
         &self,
         mailbox: MailboxId,
@@ -146,7 +147,7 @@ impl Store {
                     found.is_partial |= !matches.complete;
                     found.bodies.push((filter.clone(), matches.bodies));
                 }
-                // each may read all messages
+                // Each header condition may read every message.
                 Filter::Header(..) if found.items.len() == 4 => {
                     return Ok(Err(Refusal::Limit("4 conditions with headers".into())));
                 }
@@ -168,7 +169,8 @@ impl Store {
         Ok(Ok(found))
     }
 
-    /// Numbers what a question waits for. Once older mail is left to the background, that is new mail alone.
+    /// Assigns the ids that a request waits for. Once older mail has been left to the background
+    /// task, this covers only new mail.
     async fn catch_up(&self, mailbox: MailboxId) -> Result<Result<(), Refusal>, Miss> {
         let backlog = &self.inner.numberers.backlog;
         let old = !backlog.lock().contains(&mailbox);
@@ -186,11 +188,11 @@ impl Store {
         Ok(Ok(()))
     }
 
-    /// Numbers one portion; whether there was one.
+    /// Assigns ids to one batch, and returns whether there was one.
     async fn number(&self, mailbox: MailboxId, old: bool) -> Result<Result<bool, Refusal>, Miss> {
         let next =
             move |db: &rusqlite::Connection| unnumbered(&View::of(db, mailbox, &Among::All)?, old);
-        // whoever has no new mail does not wait for the background
+        // A request without new mail does not wait for the background task's lock.
         if !old && matches!(self.query(next).await?, Ok(None)) {
             return Ok(Ok(false));
         }
@@ -233,7 +235,7 @@ impl Store {
                         .blocking(move || gist::of(&bytes))
                         .await
                         .map_err(StoreError::Unavailable)?,
-                    // one message that is lost must not hide all others
+                    // One lost message must not hide all the others.
                     Err(StoreError::Damaged(_)) => Gist::default(),
                     Err(error) => return Err(error),
                 },
@@ -243,7 +245,8 @@ impl Store {
     }
 }
 
-/// Numbers a portion for one mailbox after the other. One that fails is left until somebody asks again, wherever the leader is then.
+/// Assigns one batch per mailbox in round-robin order. A mailbox that fails is dropped until its
+/// emails are next requested from whichever node is then the leader.
 async fn work_off(store: Weak<Inner>, mut mailbox: MailboxId) {
     while let Some(inner) = store.upgrade() {
         let (store, clock) = (Store { inner: inner.clone() }, &inner.env.clock);
@@ -259,7 +262,7 @@ async fn work_off(store: Weak<Inner>, mut mailbox: MailboxId) {
             let Some(next) = next.or(backlog.first()) else { return };
             mailbox = *next;
         }
-        // the others get as much time
+        // Pause for as long as the batch took, to leave time for other requests.
         let pause = clock.sleep(clock.monotonic().saturating_sub(started));
         drop((store, inner));
         pause.await;

@@ -1,5 +1,5 @@
-//! Bodies that are missing or damaged here come from the other replicas: at once when somebody reads them,
-//! in the background in any case.
+//! Fetches missing or corrupt bodies from the other replicas: immediately when they are read, and
+//! otherwise in the background.
 
 use std::{
     pin::pin,
@@ -15,42 +15,39 @@ use serde::{Deserialize, Serialize};
 use super::{Inner, Store, query::verified};
 use crate::{BodyHash, StoreError, read};
 
-/// Bodies that are fetched at a time in the background.
+/// The number of bodies that the background task fetches concurrently.
 const AT_ONCE: usize = 4;
-/// Bodies that are looked at in one round.
+/// The number of bodies per batch.
 const ROUND: usize = 256;
-/// Pause after bodies could not be fetched, and between looks when nothing is known to be missing.
+/// The delay after a failed fetch, and between checks while no body is known to be missing.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// How the replica of a store on a node is doing.
+/// The state of one node's replica of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaState {
-    /// All bodies that its database names are on its disk: it may vote.
+    /// All bodies that the database references are on disk, so the replica may vote.
     pub complete: bool,
-    /// Last log entry whose effect is in its database.
+    /// The index of the last applied log entry.
     pub applied: u64,
-    /// Bodies that are missing.
     pub missing_bodies: u64,
-    /// Their bytes.
     pub missing_bytes: u64,
-    /// Bodies that were fetched from other replicas since the start.
+    /// The number of bodies fetched from other replicas since start-up.
     pub fetched_bodies: u64,
-    /// Their bytes.
     pub fetched_bytes: u64,
 }
 
 impl Store {
-    /// Whether all bodies that the database names are on this node's disk.
+    /// Returns whether all bodies that the database references are on this node's disk.
     pub fn is_complete(&self) -> bool {
         self.inner.absent.is_complete()
     }
 
-    /// Number of bodies that are missing on this node's disk.
+    /// Returns the number of bodies that are missing from this node's disk.
     pub fn missing_bodies(&self) -> u64 {
         self.inner.absent.progress().0.bodies
     }
 
-    /// How this replica is doing.
+    /// Returns the state of this replica.
     pub fn state(&self) -> ReplicaState {
         let (missing, fetched) = self.inner.absent.progress();
         ReplicaState {
@@ -63,7 +60,7 @@ impl Store {
         }
     }
 
-    /// The other replicas, the leader first.
+    /// Returns the other replicas, with the leader first.
     fn others(&self) -> Vec<NodeId> {
         let members = self.inner.group.members();
         let leader = self.inner.group.leader();
@@ -73,7 +70,7 @@ impl Store {
         others
     }
 
-    /// Gets a sound copy of a body that is missing or damaged here and puts it on disk.
+    /// Fetches an intact copy of a missing or corrupt body and stores it on disk.
     pub(super) async fn mend(&self, hash: BodyHash) -> Option<Bytes> {
         for node in self.others() {
             let fetched = match self.inner.peers.fetch(node, self.inner.id, hash).await {
@@ -90,12 +87,12 @@ impl Store {
                 continue;
             }
             if self.inner.group.has_ended() {
-                // the files belong to whoever has opened the store again
+                // The group has stopped, so the files may now belong to a reopened store.
                 return Some(fetched);
             }
             let now = self.inner.env.clock.now();
             if let Err(error) = self.inner.bodies.put(hash, fetched.clone(), now).await {
-                // it can be read all the same
+                // The body can still be returned to the reader.
                 tracing::error!(target: "error", ?hash, %error, "a fetched body cannot be stored");
             } else {
                 self.inner.absent.remove(&hash, true);
@@ -106,7 +103,7 @@ impl Store {
         None
     }
 
-    /// The body in place of the one whose reading failed.
+    /// Returns a copy of a body from another replica after a local read failed with `error`.
     pub(super) async fn mend_read(
         &self,
         hash: BodyHash,
@@ -124,7 +121,7 @@ impl Store {
         }
     }
 
-    /// A body for another replica.
+    /// Reads a body for another replica.
     pub(crate) async fn body_for_peer(&self, hash: BodyHash) -> Option<Bytes> {
         let bodies = self.inner.bodies.clone();
         match self.inner.env.blocking(move || bodies.get(hash)).await {
@@ -138,7 +135,7 @@ impl Store {
         inline.ok().flatten().filter(|body| verified(hash, body))
     }
 
-    /// Puts a body on disk that the leader sent.
+    /// Verifies and stores a body that the leader has sent.
     pub(crate) async fn take_body(
         &self,
         hash: BodyHash,
@@ -159,7 +156,7 @@ impl Store {
         self.inner.bodies.has(hash)
     }
 
-    /// Compares the database with the disk.
+    /// Finds the referenced bodies that are missing from the disk.
     async fn look_for_absent(&self) -> Result<(), StoreError> {
         let named = self.inner.readers.read(read::logged_bodies_with_size).await?;
         for (hash, size) in named {
@@ -170,7 +167,7 @@ impl Store {
         Ok(())
     }
 
-    /// Fetches one missing body; whether it is missing no longer.
+    /// Fetches one missing body and returns whether it has been dealt with.
     async fn fetch_absent(&self, hash: BodyHash) -> bool {
         if self.inner.bodies.has(&hash) {
             self.inner.absent.remove(&hash, false);
@@ -185,7 +182,8 @@ impl Store {
     }
 }
 
-/// Starts the task that fetches what is missing; it ends with the last handle of the store.
+/// Starts the task that fetches missing bodies. It exits when the last handle to the store is
+/// dropped.
 pub(super) fn start(store: &Store) {
     let weak = Arc::downgrade(&store.inner);
     store.inner.env.spawner.spawn("store-bodies", Box::pin(run(weak)));
@@ -211,7 +209,7 @@ async fn run(weak: Weak<Inner>) {
     }
 }
 
-/// Fetches some of what is missing; false if something could not be had.
+/// Fetches one batch of missing bodies. Returns false if any could not be fetched.
 async fn round(store: &Store) -> bool {
     let absent = &store.inner.absent;
     if absent.begin_look() {

@@ -1,4 +1,4 @@
-//! What a store does for itself in the background: verify bodies, collect garbage, watch the disk.
+//! Background maintenance of a store: scrubbing, garbage collection and disk space monitoring.
 
 use std::{
     collections::HashSet,
@@ -11,49 +11,47 @@ use posthouse_cluster::{env::Clock, sqlite::check};
 use super::{Inner, Store, query::load};
 use crate::{BodyHash, StoreError, machine::DATABASE, read};
 
-/// Between two looks at the disk.
 const WATCH: Duration = Duration::from_secs(5);
-/// Between two collections.
 const COLLECT: Duration = Duration::from_secs(3600);
-/// Between two scrubs.
 const SCRUB: Duration = Duration::from_secs(24 * 3600);
-/// A body that nothing names is kept for so long: its command may be under way.
+/// The time for which an unreferenced body is kept, because its command may still be in flight.
 const GRACE: Duration = Duration::from_secs(3600);
-/// Entries of the log that may not be applied yet when bodies are collected: they came within the grace.
+/// The maximum number of unapplied log entries during garbage collection. So few entries are
+/// assumed to be within the grace period.
 const MAX_LAG: u64 = 10_000;
-/// Bytes per second that a scrub reads.
+/// The read rate of a scrub in bytes per second.
 const SCRUB_RATE: u64 = 8 << 20;
-/// Held while a database is checked: it reads all of it.
+/// Serialises database integrity checks, each of which reads a whole database.
 static CHECKING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-/// Inline bodies that a scrub reads at once.
+/// The number of inline bodies that a scrub reads per query.
 const SCRUB_CHUNK: i64 = 256;
 
-/// Outcome of [`Store::scrub`].
+/// The result of [`Store::scrub`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scrub {
-    /// Bodies that are there and match their hash.
+    /// The number of bodies that are present and match their hash.
     pub sound: u64,
-    /// Bodies that do not, with the reason.
+    /// The corrupt bodies, each with the error.
     pub damaged: Vec<(BodyHash, String)>,
-    /// Bodies that are named and not there.
+    /// The bodies that are referenced but missing.
     pub missing: Vec<BodyHash>,
-    /// Bodies that were damaged or missing and came from another replica: they are sound now.
+    /// The corrupt or missing bodies that were restored from another replica.
     pub repaired: Vec<BodyHash>,
 }
 
-/// Outcome of [`Store::collect`].
+/// The result of [`Store::collect_garbage`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Collection {
-    /// Bodies that are gone.
+    /// The number of bodies removed.
     pub bodies: u64,
-    /// Files that are gone.
+    /// The number of files removed.
     pub files: u64,
-    /// Bytes that were given back to the disk.
+    /// The number of bytes reclaimed.
     pub bytes: u64,
 }
 
 impl Store {
-    /// Verifies all bodies. At most `rate` bytes per second, `None` as fast as it goes.
+    /// Verifies all bodies, reading at most `rate` bytes per second. `None` means unlimited.
     pub async fn scrub(&self, rate: Option<u64>) -> Result<Scrub, StoreError> {
         let (bodies, clock) = (self.inner.bodies.clone(), self.inner.env.clock.clone());
         let logged = self.inner.env.blocking(move || bodies.scrub(throttle(clock, rate)));
@@ -74,7 +72,7 @@ impl Store {
         Ok(scrub)
     }
 
-    /// Gets from other replicas what is damaged or missing.
+    /// Fetches the corrupt and missing bodies from other replicas.
     async fn repair(&self, scrub: &mut Scrub) {
         let mut damaged = Vec::new();
         for (hash, reason) in std::mem::take(&mut scrub.damaged) {
@@ -94,7 +92,8 @@ impl Store {
         (scrub.damaged, scrub.missing) = (damaged, missing);
     }
 
-    /// Looks whether all pages of the database are sound, for one store of this process at a time. [`Self::damage`] has what was found.
+    /// Checks the integrity of all database pages, for one store of this process at a time.
+    /// [`Self::damage`] returns the findings.
     async fn check_database(&self) -> Result<(), StoreError> {
         let _alone = CHECKING.lock().await;
         let (id, database) = (self.inner.id.0, self.inner.folder.join(DATABASE));
@@ -127,12 +126,13 @@ impl Store {
         }
     }
 
-    /// Gives back the room of bodies that no item, spool entry or recent call names.
+    /// Reclaims the space of bodies that no item, spool entry or recent call references.
     pub async fn collect(&self) -> Result<Collection, StoreError> {
         self.collect_after(GRACE).await
     }
 
-    /// Whether this replica has applied almost all of the log and is in touch with the others.
+    /// Returns whether this replica has applied nearly all of the log and is in contact with a
+    /// quorum.
     fn is_current(&self) -> bool {
         let status = self.inner.group.status();
         status.quorum && status.last_log.saturating_sub(status.applied) <= MAX_LAG
@@ -140,7 +140,7 @@ impl Store {
 
     pub(crate) async fn collect_after(&self, grace: Duration) -> Result<Collection, StoreError> {
         if !self.is_current() {
-            // the log may name what the database does not yet
+            // The log may reference bodies that the database does not reference yet.
             return Ok(Collection::default());
         }
         let named = self.inner.readers.read(read::logged_bodies).await?;
@@ -151,7 +151,7 @@ impl Store {
     }
 }
 
-/// Sleeps so long that no more than `rate` bytes go by per second.
+/// Returns a closure that sleeps as needed to limit the throughput to `rate` bytes per second.
 fn throttle(clock: Arc<dyn Clock>, rate: Option<u64>) -> impl FnMut(u64) {
     let started = clock.monotonic();
     let mut sum = 0_u64;
@@ -163,7 +163,7 @@ fn throttle(clock: Arc<dyn Clock>, rate: Option<u64>) -> impl FnMut(u64) {
     }
 }
 
-/// Starts the background task; it ends with the last handle of the store.
+/// Starts the maintenance task. It exits when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
     let weak = Arc::downgrade(&store.inner);
     store.inner.env.spawner.spawn("store-maintenance", Box::pin(run(weak)));
@@ -181,7 +181,7 @@ async fn run(store: Weak<Inner>) {
         since_scrub += WATCH;
         let Some(inner) = store.upgrade() else { return };
         let store = Store { inner: inner.clone() };
-        // a failed look leaves the last one standing
+        // If the check fails, the previous value stays in effect.
         let env = inner.env.clone();
         let _ = env.blocking(move || inner.look_at_disk()).await;
         if since_collect >= COLLECT {
@@ -191,7 +191,7 @@ async fn run(store: Weak<Inner>) {
         if since_scrub >= SCRUB {
             since_scrub = Duration::ZERO;
             report("check of the database", store.check_database().await);
-            // a damaged replica is about to be replaced, and its bodies with it
+            // A corrupt replica is about to be replaced together with its bodies.
             if store.damage().is_none() {
                 report("scrub", store.scrub(Some(SCRUB_RATE)).await.map(drop));
             }

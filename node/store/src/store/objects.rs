@@ -1,4 +1,4 @@
-//! Objects with their bytes.
+//! Reads objects together with their content.
 
 use bytes::Bytes;
 
@@ -9,7 +9,7 @@ use super::{
 use crate::{Request, Response, StoreError, read};
 
 impl Store {
-    /// [`Request::Objects`].
+    /// Executes [`Request::Objects`].
     pub(super) async fn objects(&self, request: Request) -> Answered<Response> {
         let Request::Objects { mailbox, folder, which, after, content } = request else {
             return Ok(Ok(Response::Objects { objects: Vec::new(), more: false }));

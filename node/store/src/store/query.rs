@@ -1,4 +1,4 @@
-//! Answers to reading requests.
+//! Dispatches read requests.
 
 use bytes::Bytes;
 use rusqlite::Connection;
@@ -12,7 +12,7 @@ use crate::{
     read::{self, StoredBody},
 };
 
-/// The answer, or a refusal that takes its place.
+/// The result of a read, in which the inner error is a refusal.
 pub(super) type Answered<T> = Result<Result<T, Refusal>, StoreError>;
 
 impl Store {
@@ -52,7 +52,7 @@ impl Store {
         Ok(found.await?)
     }
 
-    /// See [`read::bin::chores`].
+    /// See [`read::recoverable_items::maintenance_needs`].
     pub(crate) async fn chores(
         &self,
         which: (i64, i64),
@@ -93,7 +93,7 @@ pub(crate) fn from_index(
         Request::Folders { mailbox } => read::folders(db, mailbox),
         Request::Folder { mailbox, name } => read::folder_named(db, mailbox, &name),
         Request::Uids { mailbox, folder } => {
-            // moves and backups ask this of the bin, too
+            // Moves and backups also send this request for recovery folders.
             let folder = read::any_folder(db, mailbox, folder)?;
             let (uids, modseq) = memory.uids.uids(db, &folder)?;
             Ok(Response::Uids { uids, modseq })
@@ -129,13 +129,14 @@ pub(crate) fn from_index(
     }
 }
 
-/// The bytes of a body, verified by its hash. Blocks.
+/// Returns the bytes of a body after verifying its hash. This function blocks.
 pub(crate) fn load(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
     match stored {
         StoredBody::Logged(hash) => Ok(bodies.get(hash)?),
         StoredBody::Inline(hash, bytes) => match verified(hash, &bytes) {
             true => Ok(bytes),
-            // a copy from another replica, where the one in the database was damaged before
+            // If the inline copy is corrupt, the body log may hold a repaired copy from another
+            // replica.
             false => bodies
                 .get(hash)
                 .map_err(|_| StoreError::Damaged(format!("body {hash:?} does not match its hash"))),

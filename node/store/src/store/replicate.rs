@@ -1,4 +1,4 @@
-//! Bodies to the replicas, before the command that names them is proposed.
+//! Replicates bodies before the command that references them is proposed.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ use super::Store;
 use crate::{BodyHash, StoreError};
 
 impl Store {
-    /// Puts bodies on the disks of all replicas at the same time; returns when each is on those of a
-    /// majority of the voters, this node's included. The others go on in the background.
+    /// Sends bodies to all replicas concurrently. Returns when each body is durable on this node
+    /// and on a quorum of the voters. The remaining transfers continue in the background.
     pub(super) async fn stage(
         &self,
         staged: Vec<(BodyHash, Bytes)>,
@@ -45,7 +45,7 @@ impl Store {
             })
             .collect();
         self.inner.bodies.put(hash, body, at).await?;
-        // a leader that does not vote does not exist; then it counts for nothing
+        // A leader is always a voter. If it were not, its copy would not count towards the quorum.
         let mut have = usize::from(voters.contains(&self.inner.node));
         let needed = voters.len() / 2 + 1;
         while have < needed {
@@ -60,7 +60,7 @@ impl Store {
         Ok(())
     }
 
-    /// Sends a body to one replica, whether or not anybody waits for the outcome.
+    /// Sends a body to one replica. The transfer continues even if the receiver is dropped.
     fn stage_at(
         &self,
         node: NodeId,
@@ -69,7 +69,7 @@ impl Store {
     ) -> oneshot::Receiver<bool> {
         let (done, outcome) = oneshot::channel();
         if self.inner.peers.is_lost(node) {
-            // it fetches what it misses when it is back
+            // The node fetches its missing bodies when it returns.
             let _ = done.send(false);
             return outcome;
         }
@@ -80,7 +80,7 @@ impl Store {
                 metrics::counter!("posthouse_store_unstaged_bodies_total").increment(1);
                 tracing::debug!(target: "debug", store = id.0, %error, "a body was not sent");
             }
-            // enough others may have it already
+            // The caller may already have a quorum and have stopped waiting.
             let _ = done.send(stored.is_ok());
         };
         self.inner.env.spawner.spawn("store-stage", Box::pin(send));

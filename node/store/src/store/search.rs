@@ -1,4 +1,5 @@
-//! SEARCH, SORT and THREAD: in portions, so that whoever asks for something small need not wait for them.
+//! Executes SEARCH, SORT and THREAD in batches, so that small requests do not have to wait for
+//! them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,9 +19,10 @@ use crate::{
     words::InBodies,
 };
 
-/// Messages that a search reads at once.
+/// The number of messages that a search reads per batch.
 const CHUNK: usize = 32;
-/// How long one answer may take. Whoever expects more asks for some uids after the other.
+/// The time limit for one request. A caller that expects to exceed it must search one UID range at
+/// a time.
 const TIME: Duration = Duration::from_secs(20);
 
 impl Store {
@@ -61,7 +63,7 @@ impl Store {
         Ok(Ok(Response::Found { uids, modseq }))
     }
 
-    /// [`Request::Sort`] and [`Request::Thread`].
+    /// Executes [`Request::Sort`] or [`Request::Thread`].
     pub(super) async fn arrange(&self, request: Request) -> Answered<Response> {
         let (all, started) = (&self.inner.memory.texts, self.inner.env.clock.monotonic());
         match request {
@@ -87,8 +89,8 @@ impl Store {
         }
     }
 
-    /// Asks the database once the texts of the whole folder are there. If that takes too long, what is there by then stays for whoever
-    /// asks again.
+    /// Runs a query once the header cache covers the whole folder. If loading exceeds the time
+    /// limit, the loaded part stays cached for a retry.
     async fn with_texts<T: Send + 'static>(
         &self,
         mailbox: MailboxId,
@@ -119,7 +121,7 @@ impl Store {
         }
     }
 
-    /// Which of these match by their message.
+    /// Reads the messages with these UIDs and returns those that match.
     async fn search_chunk(
         &self,
         mailbox: MailboxId,
@@ -127,7 +129,7 @@ impl Store {
         (query, in_bodies): (&Arc<Query>, &InBodies),
         uids: Vec<Uid>,
     ) -> Answered<Vec<(Uid, ModSeq)>> {
-        // one after the other, in the order in which they came
+        // Permits are granted in FIFO order.
         let _turn = self.inner.searches.acquire().await;
         let items = self
             .query(move |db| {
@@ -146,14 +148,16 @@ impl Store {
             let work = move || examine(&bodies, &query, &in_bodies, &items);
             match self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)? {
                 Ok(found) => return Ok(Ok(found)),
-                // each body is repaired for good, or the search ends here
+                // The loop terminates, because each body is either repaired permanently or fails
+                // the search.
                 Err((hash, error)) => drop(self.mend_read(hash, error).await?),
             }
         }
     }
 }
 
-/// Which messages match. Blocks. The error names the body that cannot be read.
+/// Returns the matching messages. The error identifies the body that cannot be read. This function
+/// blocks.
 fn examine(
     bodies: &BodyLog,
     query: &Query,

@@ -1,7 +1,8 @@
-//! Structures of mail that an older release stored. What it made of some messages does not fit them as they are read today: other parts,
-//! another end of the header. They are made anew from the message when somebody asks for them.
+//! Reparses MIME structures that an older release stored. For some messages, the older parser found
+//! different parts or a different end of the header, so the structure is recomputed from the
+//! message on demand.
 //!
-//! The database keeps the old ones: it changes by the log alone.
+//! The database keeps the old structures, because it is modified only through the Raft log.
 
 use std::time::Duration;
 
@@ -19,13 +20,13 @@ use crate::{
     structures,
 };
 
-/// Memory for those that were made anew, in bytes.
+/// The memory for reparsed structures.
 const ROOM: usize = 8 << 20;
-/// What one of them needs beside its bytes.
+/// The memory that a cache entry needs in addition to its bytes.
 const PLACE: usize = 200;
-/// Messages that are read at once.
+/// The number of messages that are read per batch.
 const CHUNK: usize = 16;
-/// Whoever asks for many gets after so long what is there by then.
+/// After this time, a request returns the items that are ready so far.
 const TIME: Duration = Duration::from_secs(5);
 
 pub(super) struct Renewed(Shelf<BodyHash, Bytes>);
@@ -37,7 +38,7 @@ impl Default for Renewed {
 }
 
 impl Store {
-    /// [`Request::Items`] with structures.
+    /// Executes [`Request::Items`] with structures.
     pub(super) async fn items(&self, mailbox: MailboxId, request: Request) -> Answered<Response> {
         let (memory, clock) = (self.inner.memory.clone(), &self.inner.env.clock);
         let (mut items, mut more) =
@@ -68,7 +69,8 @@ impl Store {
         Ok(Ok(Response::Items { items, more }))
     }
 
-    /// Structures of these messages; `None` where one cannot be read.
+    /// Returns the current structures of these messages, with `None` for each message that cannot
+    /// be read.
     pub(super) async fn renew(
         &self,
         mailbox: MailboxId,
@@ -78,7 +80,7 @@ impl Store {
         let known: Vec<Option<Bytes>> = hashes
             .iter()
             .map(|hash| shelf.has(hash).then(|| shelf.get(*hash).lock().clone()))
-            // somebody may just be filling it in
+            // An empty entry is still being filled by another task.
             .map(|known| known.filter(|structure| !structure.is_empty()))
             .collect();
         let missing = hashes.iter().zip(&known).filter(|(_, known)| known.is_none());
@@ -90,7 +92,7 @@ impl Store {
             .query(move |db| {
                 let find = |hash| match read::body(db, mailbox, hash) {
                     Ok(stored) => Ok(Some(stored)),
-                    // it has gone meanwhile
+                    // The message has been deleted in the meantime.
                     Err(Stop::Refused(_)) => Ok(None),
                     Err(failed) => Err(failed),
                 };
@@ -117,7 +119,8 @@ impl Store {
     }
 }
 
-/// Blocks. A damaged message says so when somebody reads it.
+/// Parses the structure of a message. Corruption is reported later, when the message is read. This
+/// function blocks.
 fn structure(bodies: &BodyLog, stored: StoredBody) -> Option<Bytes> {
     let message = load(bodies, stored).ok()?;
     structures::encode(&Structure::parse(&message)).ok().map(Bytes::from)

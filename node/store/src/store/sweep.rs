@@ -1,4 +1,4 @@
-//! Erases what was discarded, and old uploads, a portion at a time, on the node that leads the store.
+//! Erases discarded data and expired uploads in batches, on the leader of the store.
 
 use std::{
     pin::pin,
@@ -14,10 +14,10 @@ use crate::{
     machine::{has_old_uploads, is_swept},
 };
 
-/// Between two looks for what another leader, or this node before it was killed, has left.
+/// The interval between checks for work left by another leader, or by this node before a crash.
 const LOOK: Duration = Duration::from_secs(10);
 
-/// Starts the background task; it ends with the last handle of the store.
+/// Starts the sweep task. It exits when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
     let weak = Arc::downgrade(&store.inner);
     store.inner.env.spawner.spawn("store-sweep", Box::pin(run(weak)));
@@ -35,7 +35,8 @@ async fn run(store: Weak<Inner>) {
 }
 
 impl Store {
-    /// Each portion is a request of its own, with an id of its own: what is left is read from the database, not from answers.
+    /// Sweeps until nothing remains. Each batch is a separate request with its own id, so the
+    /// remaining work is read from the database and not from responses.
     async fn sweep(&self) {
         let clock = &self.inner.env.clock;
         while self.has_lease() {
@@ -51,7 +52,7 @@ impl Store {
                 tracing::debug!(target: "debug", store = self.inner.id.0, %error, "removed folders are erased later");
                 return;
             }
-            // the others get as much time
+            // Pause for as long as the batch took, to leave time for other requests.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
         }
     }

@@ -1,21 +1,19 @@
-//! What a store holds in all, for those who decide where replicas and mailboxes go.
+//! The totals of a store, which are used to place replicas and mailboxes.
 
 use super::Store;
 use crate::{StoreError, read};
 
-/// What a store holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// Mailboxes.
     pub mailboxes: u64,
-    /// Sum of the sizes of all items, in bytes.
+    /// The total size of all items.
     pub bytes: u64,
-    /// Messages that wait in the spool.
+    /// The number of spooled messages and held submissions.
     pub spooled: u64,
 }
 
 impl Store {
-    /// What this replica holds, as far as it has come.
+    /// Returns the totals of this replica as of its last applied entry.
     pub async fn totals(&self) -> Result<Totals, StoreError> {
         Ok(self.inner.readers.read(read::totals).await?)
     }

@@ -1,4 +1,5 @@
-//! Questions to the full-text indexes, and the task that fills them while the node has little else to do.
+//! Queries the full-text indexes, and runs the task that builds them while the node is lightly
+//! loaded.
 
 mod rota;
 
@@ -19,14 +20,13 @@ use crate::{
 };
 use rota::{Calm, Rota};
 
-/// Between two looks for work.
+/// The interval between checks for indexing work.
 const LOOK: Duration = Duration::from_secs(2);
-/// Questions that are worked on at a time.
 const QUESTIONS: usize = 4;
-/// With less than this many bytes free on the disk nothing is indexed: mail needs the room more.
+/// With less free disk space than this, nothing is indexed, because mail takes priority.
 const ROOM: u64 = 16 * Store::RESERVE;
 
-/// What a store has for full text.
+/// The full-text state of a store.
 pub(super) struct FullText {
     indexes: Arc<Indexes>,
     questions: Arc<Semaphore>,
@@ -40,7 +40,8 @@ impl FullText {
     }
 }
 
-/// The stores of one node: they index in turns, and none does while another is busy. Cheap to clone.
+/// Coordinates indexing across the stores of one node. Only one store indexes at a time, and none
+/// does while any store is busy. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct Neighbours {
     stores: Arc<Mutex<Vec<Weak<Inner>>>>,
@@ -55,7 +56,7 @@ impl Neighbours {
         *store.inner.words.neighbours.lock() = self.clone();
     }
 
-    /// Grows by one with each change in any of them.
+    /// Returns a counter that increases by one with each change in any of the stores.
     fn changes(&self) -> u64 {
         let stores: Vec<_> = self.stores.lock().iter().filter_map(Weak::upgrade).collect();
         stores.iter().map(|store| store.group.status().applied).sum()
@@ -63,13 +64,15 @@ impl Neighbours {
 }
 
 impl Store {
-    /// The messages of a mailbox that have some words. What has come lately is read first.
+    /// Returns the messages of a mailbox that match a full-text query. Recent messages are indexed
+    /// first.
     pub(crate) async fn bodies_with(&self, mailbox: MailboxId, words: &Words) -> Answered<Matches> {
         let words = words.clone();
         self.ask_index(mailbox, move |indexes, asking| indexes.matches(asking, &words)).await
     }
 
-    /// What the index knows of pieces of folded text. Without it the messages tell.
+    /// Looks up folded substrings in the index. If the index is unavailable, the result is empty
+    /// and the caller reads the messages.
     pub(super) async fn in_bodies(
         &self,
         mailbox: MailboxId,
@@ -92,7 +95,7 @@ impl Store {
         let at = self.inner.env.clock.monotonic();
         let asking = Asking { mailbox, at, may_write: self.has_room_for_words() };
         let answer = self.with_indexes(move |indexes| {
-            // the work goes on if whoever asked goes away
+            // The closure holds the permit, because the work continues if the caller is cancelled.
             let _turn = turn;
             ask(indexes, asking)
         });
@@ -116,7 +119,7 @@ impl Store {
     }
 }
 
-/// Starts the background task; it ends with the last handle of the store.
+/// Starts the indexing task. It exits when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
     Neighbours::default().add(store);
     let weak = Arc::downgrade(&store.inner);
@@ -133,13 +136,13 @@ async fn run(weak: Weak<Inner>) {
             return;
         };
         let turn = neighbours.turn.lock().await;
-        // after the end the files belong to whoever has opened the store again
+        // Once the group has stopped, the files may belong to a reopened store.
         let Some(inner) = weak.upgrade().filter(|inner| !inner.group.has_ended()) else { return };
         let started = clock.monotonic();
         let is_calm = filler.calm.is(neighbours.changes(), started);
         let worked = filler.step(&Store { inner }, is_calm, started).await;
         if let Ok(true) = worked {
-            // half of one processor at most, for all stores together
+            // Use at most half of one processor for all stores together.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
         } else {
             drop(turn);
@@ -152,14 +155,14 @@ async fn run(weak: Weak<Inner>) {
 struct Filler {
     rota: Rota,
     calm: Calm,
-    /// When the mailboxes were looked at, and how far the log was applied then.
+    /// The time of the last scan of the mailboxes, and the applied log index at that time.
     looked: Option<(Duration, u64)>,
-    /// When the files were.
+    /// The time at which obsolete index files were last removed.
     swept: Option<Duration>,
 }
 
 impl Filler {
-    /// Whether there was something to index.
+    /// Runs one indexing step and returns whether there was any work.
     async fn step(
         &mut self,
         store: &Store,
@@ -182,7 +185,7 @@ impl Filler {
                 self.rota.goes_on(next, now);
                 return Ok(true);
             }
-            // it has gone
+            // The mailbox has been deleted or moved.
             Ok(Err(Stop::Refused(_))) => None,
             Ok(Err(Stop::Failed(error))) => Some(error.to_string()),
             Err(error) => Some(error.to_string()),
@@ -194,7 +197,7 @@ impl Filler {
         Ok(error.is_none())
     }
 
-    /// Finds out which mailboxes have changed, and removes the files of those that are empty or gone.
+    /// Finds the mailboxes that have changed, and removes the index files of empty or deleted ones.
     async fn look(&mut self, store: &Store, now: Duration) -> Result<(), StoreError> {
         let applied = store.inner.group.status().applied;
         if self.looked.is_none_or(|(at, then)| then != applied && now >= at + LOOK) {
@@ -204,7 +207,8 @@ impl Filler {
                 self.swept = None;
             }
         }
-        // by the clock, too: a question may have made the file of a mailbox that was never seen here
+        // The clean-up also runs periodically, because a query may have created the file of a
+        // mailbox that no scan has seen.
         if self.swept.is_none_or(|at| now >= at + rota::HOUR) {
             let kept: BTreeSet<_> = self.rota.mailboxes().collect();
             store.with_indexes(move |indexes| indexes.keep_only(&kept)).await?;

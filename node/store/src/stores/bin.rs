@@ -1,4 +1,4 @@
-//! Bins and trails as callers see them, and the leaders' care for them.
+//! The client API for recoverable items and audit logs, and their maintenance on the leaders.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::{
     TrailQuestion,
 };
 
-/// Mailboxes that are looked at in one go.
+/// The number of mailboxes that maintenance examines per query.
 const MAILBOXES: i64 = 200;
 
 fn unexpected() -> BinError {
@@ -19,7 +19,8 @@ fn unexpected() -> BinError {
 }
 
 impl Stores {
-    /// Says who asks and what the bin keeps, where that matters: no caller can forget it.
+    /// Adds the actor and the retention settings to a request that needs them, so that no caller
+    /// can omit them.
     pub(super) fn acted(&self, request: Request) -> Request {
         if !self.is_traced || !request.is_act() || self.level() < Request::BIN_LEVEL {
             return request;
@@ -29,12 +30,13 @@ impl Stores {
         Request::Act { by, keep, request: Box::new(request) }
     }
 
-    /// The same stores for the server's own housekeeping, which is in no bin and no trail.
+    /// Returns a handle for the server's own housekeeping, which is not audited and creates no
+    /// recoverable items.
     pub(crate) fn untraced(&self) -> Self {
         Self { is_traced: false, ..self.clone() }
     }
 
-    /// What the bin of a mailbox keeps.
+    /// Returns the deleted item retention of a mailbox.
     pub fn keeping(&self, mailbox: MailboxId) -> Keep {
         self.inner.locate.keeping(mailbox)
     }
@@ -50,7 +52,7 @@ impl Stores {
         }
     }
 
-    /// A page of a bin: see [`BinQuestion::Items`].
+    /// Returns a page of recoverable items. See [`RecoverableQuery::Items`].
     pub async fn binned(
         &self,
         mailbox: MailboxId,
@@ -65,7 +67,7 @@ impl Stores {
         }
     }
 
-    /// The folders that a bin has something of.
+    /// Returns the folders that have recoverable items.
     pub async fn binned_folders(&self, mailbox: MailboxId) -> Result<Vec<BinFolder>, BinError> {
         match self.about_bin(Request::Bin { mailbox, question: BinQuestion::Folders }).await? {
             BinAnswer::Folders(folders) => Ok(folders),
@@ -73,7 +75,7 @@ impl Stores {
         }
     }
 
-    /// Who moved or deleted, in the last [`Trace::DAYS`].
+    /// Returns a page of the audit log, which covers the last [`AuditRecord::RETENTION_DAYS`].
     pub async fn trail(
         &self,
         mailbox: MailboxId,
@@ -87,8 +89,10 @@ impl Stores {
         }
     }
 
-    /// Items that came into a folder, by delivery or by a move, before some time. Never one that came later; it may take a day until
-    /// one that came is among them. What was there before the cluster had a bin counts as having come on the first day with it.
+    /// Returns the items that arrived in a folder, by delivery or by a move, before a given time. A
+    /// later item is never included, but an earlier one may take a day to appear. Items that
+    /// predate the cluster's support for recoverable items count as having arrived on its first
+    /// day.
     pub async fn entered_before(
         &self,
         mailbox: MailboxId,
@@ -102,8 +106,9 @@ impl Stores {
         }
     }
 
-    /// [`BinChange::Recover`] or [`BinChange::Erase`], portion after portion, until all is done or the time is over: then
-    /// [`Taken::more`] is set, and the same goes on from there.
+    /// Runs [`RecoverableChange::Recover`] or [`RecoverableChange::Purge`] in batches until it is
+    /// complete or the time limit is reached. In the latter case [`RecoveryResult::more`] is set,
+    /// and repeating the call resumes the work.
     pub async fn take_from_bin(
         &self,
         mailbox: MailboxId,
@@ -125,8 +130,9 @@ impl Stores {
         }
     }
 
-    /// In the stores that this node leads: erases what has had its time by `now`, and notes which items have come. The caller makes
-    /// sure of the time, and that this node knows of all holds.
+    /// Purges the data that has expired by `now` and records arrival times, in the stores that this
+    /// node leads. The caller must ensure that the time is correct and that this node knows of all
+    /// holds.
     pub async fn tend_bins(&self, now: Timestamp) {
         for store in self.local() {
             if let Err(error) = self.tend(&store, now).await {
@@ -143,7 +149,7 @@ impl Stores {
             after = *last;
             for (_, mailbox, chores) in all {
                 if !chores.entered.is_empty() {
-                    // by the clock: items may have come since `now`
+                    // Use the current time, because items may have arrived since `now`.
                     let change = BinChange::NoteEntries(chores.entered);
                     let at = now.max(self.inner.env.clock.now());
                     self.chore(store, Request::ChangeBin { mailbox, change }, at).await?;
@@ -169,7 +175,7 @@ impl Stores {
         let clock = &self.inner.env.clock;
         let started = clock.monotonic();
         let answer = self.call_in(store.id(), crate::Call { at, ..self.fresh(request) }).await;
-        // the others get as much time
+        // Pause for as long as the call took, to leave time for other requests.
         clock.sleep(clock.monotonic().saturating_sub(started)).await;
         answer
     }

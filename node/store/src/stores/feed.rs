@@ -1,4 +1,5 @@
-//! Change events of all stores: from the replica here where there is one, else asked for at another node.
+//! Collects the change events of all stores, from the local replica if there is one and otherwise
+//! by long-polling another node.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -19,18 +20,17 @@ use crate::{
     peer::{EventsAnswer, EventsQuestion, decode, encode},
 };
 
-/// Events of a store that are kept for nodes that ask later.
+/// The number of events per store that are buffered for other nodes.
 const KEPT: usize = 4096;
-/// Most events in one answer.
 const MOST: usize = 1024;
-/// How long a question waits for an event.
+/// The time for which a request waits for an event.
 const WAIT: Duration = Duration::from_secs(20);
-/// How much longer its answer may take.
+/// The additional time that the response may take.
 const SLACK: Duration = Duration::from_secs(5);
-/// How often it is looked at which stores there are, and pause after a failed question.
+/// The interval between checks of the list of stores, and the delay after a failed request.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The last events of a store on this node, numbered.
+/// The most recent events of a local store, with sequence numbers.
 pub(super) struct Journal {
     run: u64,
     events: Mutex<(u64, VecDeque<Event>)>,
@@ -39,7 +39,7 @@ pub(super) struct Journal {
 
 impl Journal {
     pub(super) fn new(run: u64) -> Self {
-        // 0 is what somebody asks with who knows nothing
+        // Epoch 0 is reserved for a client's first request.
         Self { run: run.max(1), events: Mutex::default(), added: Notify::new() }
     }
 
@@ -66,7 +66,8 @@ impl Journal {
     }
 }
 
-/// Tells everybody on this node of the events of a local store, as long as it is here.
+/// Forwards the events of a local store to this node's subscribers, as long as the replica is
+/// registered.
 pub(super) fn follow(inner: &Arc<Inner>, store: &Store, journal: Arc<Journal>) {
     let (weak, id) = (Arc::downgrade(inner), store.id());
     let mut changes = store.events();
@@ -87,14 +88,15 @@ pub(super) fn follow(inner: &Arc<Inner>, store: &Store, journal: Arc<Journal>) {
                 return;
             }
             journal.add(event.clone());
-            // nobody listening is fine
+            // Sending fails only if there are no subscribers.
             let _ = inner.events.send(event);
         }
     };
     inner.env.spawner.spawn("store-events", Box::pin(forward));
 }
 
-/// Asks for the events of stores that are not here, as long as there are stores.
+/// Starts the task that polls the events of remote stores. It exits when the last `Stores` handle
+/// is dropped.
 pub(super) fn start(inner: &Arc<Inner>) {
     let weak = Arc::downgrade(inner);
     inner.env.spawner.spawn("store-feeds", Box::pin(watch(weak)));
@@ -104,7 +106,7 @@ async fn watch(weak: Weak<Inner>) {
     let mut running: BTreeMap<GroupId, Arc<()>> = BTreeMap::new();
     loop {
         let Some(inner) = weak.upgrade() else { return };
-        // a feed ends by itself when its store is here, or is no more
+        // A feed exits by itself when its store becomes local or is removed.
         running.retain(|_, alive| Arc::strong_count(alive) > 1);
         for store in inner.locate.stores() {
             if inner.is_elsewhere(store) && !running.contains_key(&store) {
@@ -136,7 +138,7 @@ async fn feed(weak: Weak<Inner>, store: GroupId, _alive: Arc<()>) {
         };
         match asked {
             Ok(answer) => {
-                // the first answer only says where things stand
+                // The first response only establishes the current position.
                 if answer.missed {
                     let _ = inner.events.send(Event::Missed);
                 }

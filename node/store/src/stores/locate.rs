@@ -1,38 +1,39 @@
-//! Where mailboxes and stores are.
+//! Locates mailboxes and stores.
 
 use posthouse_cluster::{GroupId, NodeId};
 
 use crate::{Keep, MailboxId};
 
-/// Where mailboxes and stores are: the directory's answers, from memory. Must not block.
+/// Provides the directory's view of mailboxes and stores from memory. Its methods must not block.
 pub trait Locate: Send + Sync + 'static {
-    /// The store of a mailbox; of one that nobody knows, the store in which it would be made.
+    /// Returns the store of a mailbox. For an unknown mailbox, it returns the store in which the
+    /// mailbox would be created.
     fn store_of(&self, mailbox: MailboxId) -> GroupId;
-    /// Nodes that have a replica of the store, its home first.
+    /// Returns the nodes that have a replica of the store, with its home node first.
     fn replicas(&self, store: GroupId) -> Vec<NodeId>;
-    /// All stores, ascending.
+    /// Returns all stores, sorted by id.
     fn stores(&self) -> Vec<GroupId>;
-    /// The agreed level of the cluster: what is newer is not proposed.
+    /// Returns the cluster level. Commands of a higher level are not proposed.
     fn level(&self) -> u32;
-    /// Whether any mail is archived.
+    /// Returns whether any mail is archived.
     fn archives(&self) -> bool {
         false
     }
-    /// The envelope of a message as the archive keeps it; `None` if its rules do not want the message.
+    /// Returns the archive envelope of a message, or `None` if the archive rules do not select it.
     fn entry(&self, _: &crate::Arriving<'_>) -> Option<crate::Entry> {
         None
     }
-    /// Whether a store has no replica left.
+    /// Returns whether a store has no replica left.
     fn is_lost(&self, _: GroupId) -> bool {
         false
     }
-    /// What the bin of a mailbox keeps.
+    /// Returns the deleted item retention of a mailbox.
     fn keeping(&self, _mailbox: MailboxId) -> Keep {
         Keep::default()
     }
 }
 
-/// One store that has everything.
+/// A locator for a single store that holds all mailboxes.
 pub(super) struct Only(pub(super) GroupId, pub(super) Keep);
 
 impl Locate for Only {

@@ -1,4 +1,4 @@
-//! From a call to the leader that answers it, wherever that is.
+//! Routes a call to the leader of a store on any node.
 
 use std::{pin::pin, time::Duration};
 
@@ -10,45 +10,46 @@ use crate::{
     ARCHIVE_LEVEL, Call, Request, Response, Store, StoreError, peer::StoreAnswer, store::Miss,
 };
 
-/// Pauses between rounds over all replicas, in milliseconds; the last one repeats. A leadership that is handed over has a
-/// new holder within the first ones; where there is a replica, it says so before.
+/// The delays between rounds over all replicas. The last one repeats. A leadership transfer
+/// completes within the first few, and a local replica ends the delay early when it learns of a new
+/// leader.
 const PAUSES: [u64; 8] = [2, 4, 8, 16, 30, 100, 200, 300];
-/// How long a store is waited for that did not answer the last time.
+/// The timeout for a store that was unreachable on the last attempt.
 const SHORT: Duration = Duration::from_secs(1);
-/// How long another node may take for a call: longer than any request takes.
+/// The timeout for another node to execute a call, which is longer than any request takes.
 const ANSWER: Duration = Duration::from_secs(30);
-/// How often it is looked at whether the node that is asked is still the right one.
+/// The interval at which a pending call checks that its node is still reachable and the leader.
 const GLANCE: Duration = Duration::from_millis(50);
-/// A disk that is full or failed is waited for so long: another replica may take over.
+/// The time for which a call is retried after a disk error, because another replica may take over.
 const STORAGE: Duration = Duration::from_secs(2);
 
-/// Whom to ask.
+/// The replica to which a call is sent.
 enum Place {
     Here(Store),
     There(NodeId),
 }
 
-/// One call on its way.
+/// The routing state of one call.
 struct Journey {
     store: GroupId,
-    /// Who was asked in this round.
+    /// The nodes that have been tried in this round.
     asked: Vec<NodeId>,
-    /// Who is said to lead.
+    /// The node that was reported to be the leader.
     hint: Option<NodeId>,
-    /// It may have taken effect somewhere.
+    /// The call may have taken effect on some node.
     perhaps_done: bool,
     storage: Option<String>,
     reason: String,
 }
 
-/// How an attempt at one place ended.
+/// The outcome of sending a call to one replica.
 enum Attempt {
     Done(Result<Response, StoreError>),
     GoOn,
 }
 
 impl Stores {
-    /// [`Stores::call`] in a named store.
+    /// Like [`Stores::call`], in a specific store.
     pub fn call_in(
         &self,
         store: GroupId,
@@ -61,7 +62,7 @@ impl Stores {
                 call.request = Request::Archived { request: Box::new(call.request), filings };
             }
             let mut journey = Journey::new(store);
-            // the usual case, without a look at anything else
+            // Fast path: the local replica is the leader.
             if let Some(local) = self.store(store)
                 && local.group().leader() == Some(local.node())
                 && let Attempt::Done(answer) =
@@ -74,7 +75,7 @@ impl Stores {
         })
     }
 
-    /// Asks until there is an answer or no patience left.
+    /// Retries the call until it gets a response or times out.
     async fn travel(&self, mut journey: Journey, call: Call) -> Result<Response, StoreError> {
         let (inner, store) = (&self.inner, journey.store);
         let clock = &inner.env.clock;
@@ -115,7 +116,7 @@ impl Stores {
         }
     }
 
-    /// Asks one replica after the other; `None` when nobody has an answer.
+    /// Tries each replica in turn. Returns `None` if none gives a final result.
     async fn round(
         &self,
         journey: &mut Journey,
@@ -125,7 +126,7 @@ impl Stores {
         while let Some(place) = self.next_place(journey) {
             let attempt = match place {
                 Place::Here(store) => self.ask_here(journey, &store, call.clone()).await,
-                // boxed: most calls do not need its room
+                // The future is boxed, because most calls do not need its space.
                 Place::There(node) => Box::pin(self.ask_there(journey, node, call.clone())).await,
             };
             if let Attempt::Done(answer) = attempt {
@@ -135,7 +136,8 @@ impl Stores {
         None
     }
 
-    /// The leader as far as known, then everybody else once.
+    /// Returns the next replica to try: the presumed leader first, and then every other replica
+    /// once.
     fn next_place(&self, journey: &Journey) -> Option<Place> {
         let local = self.store(journey.store);
         let is_new = |node: &NodeId| !journey.asked.contains(node);
@@ -193,8 +195,8 @@ impl Stores {
         }
     }
 
-    /// Returns when there is no sense in waiting for `node` any longer: it is lost, or the replica here
-    /// knows another leader.
+    /// Returns when waiting for `node` has become pointless, because it is unreachable or the local
+    /// replica knows a different leader.
     async fn gave_up(&self, store: GroupId, node: NodeId) -> String {
         let local = self.store(store);
         let known = [Some(node), local.as_ref().and_then(|local| local.group().leader())];
@@ -212,7 +214,8 @@ impl Stores {
     }
 }
 
-/// Returns when the replica here hears of another leader than those; never without one.
+/// Returns when the local replica learns of a leader that is not in `known`. Without a local
+/// replica, it never returns.
 async fn another_leads(local: Option<&Store>, known: &[Option<NodeId>]) {
     match local {
         Some(local) => local.group().led_by_another(known).await,

@@ -1,4 +1,4 @@
-//! Answering other nodes.
+//! The server side of the node-to-node protocol.
 
 use std::sync::{Arc, Weak};
 
@@ -16,7 +16,7 @@ use crate::{
     store::Miss,
 };
 
-/// Answers for one service. It does not keep the stores alive.
+/// Handles the requests of one service. It does not keep the stores alive.
 struct Door {
     service: Service,
     inner: Weak<Inner>,
@@ -38,7 +38,7 @@ impl Handler for Door {
     }
 }
 
-/// Answers questions of other nodes from now on.
+/// Registers the handlers for requests from other nodes.
 pub(super) fn start(inner: &Arc<Inner>, network: &dyn Network) {
     for service in [Service::STORE, Service::BODIES, Service::STORE_EVENTS] {
         network.serve(service, Arc::new(Door { service, inner: Arc::downgrade(inner) }));

@@ -1,4 +1,4 @@
-//! SORT, THREAD, and what is kept in memory for them and for searches.
+//! Tests SORT, THREAD and the in-memory caches that they share with SEARCH.
 
 use super::*;
 use crate::{SortBy, SortKey, Threading};
@@ -28,7 +28,7 @@ fn threads(bench: &mut Bench, folder: FolderId) -> Vec<(Uid, u32)> {
 #[test]
 fn what_comes_and_goes_is_sorted_and_threaded_with_the_rest() {
     let mut bench = Bench::with_ada();
-    // the header of a message in the body log is read from there
+    // A message of this size is stored in the body log, so its header must be read from the log.
     let long = "x".repeat(crate::Store::INLINE_BODY);
     let fields = format!("Subject: b\r\nReferences: <1@x>\r\nX-Long: {}", "y".repeat(20_000));
     let messages = vec![
@@ -42,7 +42,7 @@ fn what_comes_and_goes_is_sorted_and_threaded_with_the_rest() {
     append(&mut bench, messages);
     let folder = bench.folder(ADA, "INBOX").id;
     assert_eq!(sorted(&mut bench, folder, &[(SortBy::Subject, false)]), [2, 3, 1]);
-    // without a Date field it is the time of arrival that counts, which is 2023 here
+    // A message without a Date field sorts by its arrival time, which is in 2023 in this test.
     assert_eq!(sorted(&mut bench, folder, &[(SortBy::Date, false)]), [3, 1, 2]);
     assert_eq!(threads(&mut bench, folder), [(1, 0), (3, 1), (2, 1)]);
     append(&mut bench, vec![letter(4, "Subject: b\r\nIn-Reply-To: <2@x>", "")]);
@@ -55,7 +55,8 @@ fn what_comes_and_goes_is_sorted_and_threaded_with_the_rest() {
     assert_eq!(threads(&mut bench, folder), [(4, 0), (1, 0), (3, 1)]);
 }
 
-/// An older program stored the subject without knowing its letters; the message still has them.
+/// An older release stored the subject without decoding its charset. The message itself still has
+/// the original bytes.
 #[test]
 fn a_subject_that_was_stored_unreadable_is_found_in_the_message() {
     let mut bench = Bench::with_ada();
@@ -98,7 +99,8 @@ fn a_recipient_beyond_those_that_an_envelope_keeps_is_found() {
     }
 }
 
-/// As large as folders of years are. Unoptimised, and others work on the machine: what counts is that nothing is quadratic.
+/// The folder is as large as one that holds years of mail. The time limit allows for an unoptimised
+/// build on a busy machine and only has to catch quadratic behaviour.
 #[test]
 fn folders_of_20_000_messages_are_sorted_in_a_moment() {
     let mut bench = Bench::with_ada();

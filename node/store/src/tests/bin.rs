@@ -1,4 +1,5 @@
-//! The bin: what goes in, who sees it there, and how it comes back.
+//! Tests recoverable items: which deletions are retained, who can see them, and how they are
+//! recovered.
 
 mod along;
 mod going;
@@ -22,7 +23,7 @@ fn ada() -> Actor {
     Actor { program: "Mailer 3".into(), ..actor }
 }
 
-/// As `Stores` makes it.
+/// Wraps a request with Ada as its actor and with a retention policy, as `Stores` does.
 fn acted(keep: Keep, request: Request) -> Request {
     Request::Act { by: Box::new(ada()), keep, request: Box::new(request) }
 }
@@ -54,13 +55,13 @@ fn subjects(items: &[Binned]) -> Vec<&str> {
     items.iter().map(|item| item.summary.subject.as_str()).collect()
 }
 
-/// Of Ada's mailbox, unless one is named.
+/// These helpers use Ada's mailbox unless they take a mailbox as an argument.
 impl Bench {
     fn act(&mut self, request: Request) {
         self.done(acted(MONTH, request));
     }
 
-    /// Makes the folder if need be.
+    /// Appends messages to a folder, creating the folder if necessary.
     fn fill(&mut self, folder: &str, texts: &[String]) -> Vec<Uid> {
         let (name, purpose) = (folder.to_owned(), FolderUse::None);
         self.request(Request::CreateFolder { mailbox: ADA, name, purpose });
@@ -72,7 +73,6 @@ impl Bench {
         Request::Remove { mailbox: ADA, folder: self.folder(ADA, folder).id, uids: set(uids) }
     }
 
-    /// A message comes and is deleted.
     fn delete(&mut self, folder: &str, subject: &str) {
         let uids = self.fill(folder, &[letter(subject)]);
         let request = self.removal(folder, &uids);
@@ -111,7 +111,7 @@ impl Bench {
         }
     }
 
-    /// One portion.
+    /// Recovers one batch of items.
     fn recover(&mut self, pick: Pick, to: Option<&str>) -> Taken {
         self.take(ADA, MONTH, BinChange::Recover { pick, to: to.map(Into::into) })
     }
@@ -272,7 +272,7 @@ fn what_was_moved_by_a_copy_is_not_in_the_bin_until_its_last_copy_goes() {
     let uids = bench.fill("INBOX", &[letter("moved"), letter("deleted")]);
     let folder = bench.folder(ADA, "INBOX").id;
     bench.done(Request::CopyWithin { mailbox: ADA, folder, uids: set(&[1]), to: "Trash".into() });
-    // an upload is no copy: it goes after a day
+    // An upload does not count as a copy, because it expires after a day.
     let change = EmailChange::Upload(Message(letter("deleted").into()));
     bench.done(Request::ChangeEmails { mailbox: ADA, change });
     let request = bench.removal("INBOX", &uids);
@@ -283,7 +283,7 @@ fn what_was_moved_by_a_copy_is_not_in_the_bin_until_its_last_copy_goes() {
     let change = EmailChange::Edit { edits, only_in: None, may: May::default() };
     bench.act(Request::ChangeEmails { mailbox: ADA, change });
     assert_eq!(subjects(&bench.found(ADA, &from("Trash"), "", 9)), ["moved"]);
-    // nor is what is in the bin: its time is over sooner
+    // An existing recoverable item does not count as a copy either, because it expires sooner.
     bench.delete("INBOX", "moved");
     assert_eq!(bench.bin().len(), 3);
     bench.sweep_all();

@@ -1,4 +1,4 @@
-//! Requests that change something, one after the other.
+//! Tests each kind of write request.
 
 use posthouse_cluster::Timestamp;
 
@@ -136,7 +136,7 @@ fn append_flags_copy_move_and_expunge_keep_the_counters() {
     assert_eq!(changed.iter().map(|item| item.uid).collect::<Vec<_>>(), [2, 3]);
     assert_eq!(changed[0].flags, flags(9, &["$Work"]));
     assert!(conflicting.is_empty());
-    // again: nothing to change
+    // Repeating the request changes nothing.
     let answer = bench.request(change);
     assert_eq!(answer, Response::Flagged { changed: vec![], conflicting: UidSet::default() });
     let copy =
@@ -158,7 +158,7 @@ fn append_flags_copy_move_and_expunge_keep_the_counters() {
     let archive = bench.folder(ADA, "Archive");
     assert_eq!((archive.exists, archive.unseen, archive.deleted, archive.size), (3, 1, 2, 13));
     assert_eq!(usage(&mut bench, ADA), Usage { bytes: 16, items: 4 });
-    // "seventeen" went with its last item
+    // The body "seventeen" was deleted with the last item that referred to it.
     assert_eq!(bench.rows("bodies"), 2);
 }
 
@@ -272,7 +272,8 @@ fn the_spool_keeps_what_is_left_to_do() {
     let due = Some(bench.now);
     let answer = bench.request(Request::Spool { after: SpoolId(0), limit: 9, due });
     assert_eq!(answer, Response::Spool(vec![]));
-    // a year later, or before: that clock or ours is wrong
+    // An entry that is due in a year is listed immediately, because either the clock that scheduled
+    // it or the local clock must be wrong.
     for (due, listed) in [(bench.now.0 + 31_536_000_000, 1), (later.0, 0)] {
         let due = Timestamp(due);
         let id = entry.id;
@@ -292,7 +293,7 @@ fn the_spool_keeps_what_is_left_to_do() {
         report: None,
     });
     assert_eq!(spool(&mut bench), []);
-    assert_eq!(bench.rows("bodies"), 1); // the report's
+    assert_eq!(bench.rows("bodies"), 1); // Only the body of the DSN remains.
     bench.done(deliver(vec![], vec![relay("c@x")], "bye"));
     assert_eq!(spool(&mut bench)[0].id, SpoolId(2));
     bench.done(Request::SpoolRemove { id: SpoolId(2) });

@@ -1,4 +1,4 @@
-//! Messages that come again, by whatever request.
+//! Tests that a repeated delivery is deduplicated, even under a different request id.
 
 use bytes::Bytes;
 use posthouse_cluster::GroupId;
@@ -87,7 +87,7 @@ fn deliveries_are_remembered_for_thirty_days_of_commands_whatever_the_clock_does
         bench.request(once(next, vec![local(BOB)], vec![]));
     };
     bench.request(once(1, vec![local(ADA)], vec![]));
-    // a clock that jumps a year ahead and back is no year
+    // A clock that jumps a year ahead and back does not count as an elapsed year.
     for day in [400, 0, 1] {
         at(&mut bench, day);
     }
@@ -132,7 +132,7 @@ fn each_folder_that_is_named_gets_a_copy_with_its_flags() {
         local: vec![
             place(Place::Folder(own.id), flags.clone()),
             place(Place::Use(FolderUse::Inbox), Flags::default()),
-            // there is no such folder: INBOX has it already
+            // This folder does not exist, and the fallback, INBOX, already gets a copy.
             place(Place::Folder(FolderId(4_000)), Flags::default()),
         ],
         relay: vec![],

@@ -1,4 +1,4 @@
-//! Emails, threads, their changes and lists.
+//! Tests emails, threads, change tracking and email queries.
 
 mod editing;
 mod gists;
@@ -16,7 +16,7 @@ use crate::{
     read::emails::{Found, View, gist, unnumbered},
 };
 
-/// A message with an id that may answer another one.
+/// Builds a message with the given Message-ID whose References field lists `parents`.
 fn letter(id: &str, subject: &str, answers: &[&str]) -> String {
     let references: Vec<_> = answers.iter().map(|id| format!("<{id}@x>")).collect();
     let references = references.join(" ");
@@ -40,9 +40,9 @@ fn change(change: EmailChange) -> Request {
     Request::ChangeEmails { mailbox: ADA, change }
 }
 
-/// All of it is about Ada's mailbox.
+/// These helpers use Ada's mailbox.
 impl Bench {
-    /// The command for the next portion, as the leader makes it.
+    /// Builds the command that assigns ids to the next batch of emails, as the leader would.
     pub(super) fn numbering(&self) -> Option<Request> {
         let view = View::of(&self.reader, ADA, &Among::All).ok()?;
         let portions = unnumbered(&view, true).unwrap()?.into_iter().map(|portion| {
@@ -86,7 +86,7 @@ impl Bench {
         }
     }
 
-    /// Ascending by id.
+    /// Returns all emails in ascending order of id.
     pub(super) fn emails(&self, among: &Among) -> Vec<Email> {
         let all = self.list(among, query(Filter::And(Vec::new()))).unwrap();
         let mut ids: Vec<_> = all.ids.into_iter().map(|(id, _)| id).collect();
@@ -120,7 +120,7 @@ impl Bench {
         edited
     }
 
-    /// Adds messages and gives them their ids.
+    /// Appends messages and assigns their email ids.
     fn letters(&mut self, folder: &str, texts: &[String]) -> Vec<Email> {
         let uids = self.append(ADA, folder, &texts.iter().map(String::as_str).collect::<Vec<_>>());
         self.number();

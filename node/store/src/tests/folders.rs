@@ -1,9 +1,10 @@
-//! Folders that were removed and come again, names in several spellings, copies in a full mailbox, keywords.
+//! Tests recreated folders, Unicode normalisation of folder names, copies within a full mailbox,
+//! and keywords.
 
 use super::*;
 use crate::{FlagChange, FolderChange, FolderUse, Refusal, rows::MailboxRow, spelling};
 
-/// A name with composed and with decomposed letters.
+/// The same name in composed (NFC) and in decomposed (NFD) form.
 const COMPOSED: &str = "caf\u{e9}";
 const DECOMPOSED: &str = "cafe\u{301}";
 
@@ -27,7 +28,7 @@ fn subscribe(name: &str, subscribed: bool) -> Request {
     Request::Subscribe { mailbox: ADA, name: name.into(), subscribed }
 }
 
-/// Everything that is told of Ada's folders, with what is left of removed ones.
+/// Lists Ada's folders, including the placeholders of deleted ones.
 fn all(bench: &mut Bench) -> Vec<Folder> {
     match bench.request(Request::Folders { mailbox: ADA }) {
         Response::Folders(folders) => folders,
@@ -42,7 +43,7 @@ fn of(bench: &mut Bench, name: &str) -> Option<(bool, bool, FolderUse)> {
 }
 
 impl Bench {
-    /// As whoever leads the store does it.
+    /// Normalises the folder names in a request and then sends it, as the leader of the store does.
     fn spelled(&mut self, mut request: Request) -> Response {
         if spelling::matters(&request) {
             let db = Connection::open(self.machine.path()).unwrap();
@@ -69,24 +70,25 @@ fn a_folder_that_comes_again_is_subscribed_and_used_as_before() {
     let after = bench.folder(ADA, "Sent");
     assert!(after.uid_validity > before && after.exists == 0, "{after:?}");
 
-    // another one has the use by then
+    // Another folder has taken over the special use in the meantime.
     bench.done(discard("Trash"));
     bench.request(create("Deleted", Trash));
     bench.request(create("Trash", None));
     assert_eq!(of(&mut bench, "Trash"), Some((true, true, None)));
 
-    // a folder that is renamed to such a name gets it, too
+    // A folder that is renamed to the deleted name also inherits the subscription and the special
+    // use.
     bench.done(discard("Junk"));
     bench.request(create("x/y", None));
     bench.done(rename("x", "Junk"));
     assert_eq!(of(&mut bench, "Junk"), Some((true, true, Junk)));
 
-    // a use is remembered without a subscription, too
+    // The special use is remembered even without a subscription.
     bench.done(discard("Drafts"));
     bench.done(subscribe("Drafts", false));
     assert_eq!(of(&mut bench, "Drafts"), Some((false, false, Drafts)));
 
-    // nothing remains of a subscription that is given up
+    // Unsubscribing from a deleted folder without a special use removes its placeholder.
     bench.request(create("Work", None));
     bench.done(subscribe("Work", true));
     bench.done(discard("Work"));
@@ -103,7 +105,7 @@ fn what_is_left_of_folders_hinders_nothing() {
     bench.request(create("a/b", FolderUse::None));
     bench.done(subscribe("a/b", true));
     bench.done(discard("a/b"));
-    // neither the removal of a folder above, nor another one of that name
+    // A placeholder prevents neither the removal of its parent nor a new folder with the same name.
     bench.done(rename("a", "c"));
     assert_eq!(of(&mut bench, "a/b"), Some((false, true, FolderUse::None)));
     bench.done(discard("c"));
@@ -113,7 +115,7 @@ fn what_is_left_of_folders_hinders_nothing() {
     assert_eq!(of(&mut bench, "a/b"), Some((true, true, FolderUse::None)));
     let left = |bench: &mut Bench| all(bench).iter().filter(|folder| !folder.is_there()).count();
     assert_eq!(left(&mut bench), 0);
-    // and it is bounded
+    // The number of placeholders is bounded.
     for number in 0..1_010 {
         let name = format!("n{number}");
         bench.request(create(&name, FolderUse::None));
@@ -152,14 +154,14 @@ fn folders_of_old_in_both_spellings_stay_two() {
     }
     let ids = [COMPOSED, DECOMPOSED].map(|name| bench.folder(ADA, name).id);
     assert_ne!(ids[0], ids[1]);
-    // what comes below one of them stays there
+    // A subfolder is created under the parent whose spelling matches exactly.
     let name = format!("{DECOMPOSED}/{DECOMPOSED}");
     bench.spelled(create(&name, FolderUse::None));
     assert!(of(&mut bench, &format!("{DECOMPOSED}/{COMPOSED}")).is_some());
     bench.spelled(discard(&name));
     assert_eq!(bench.spelled(discard(COMPOSED)), Response::Done);
     assert_eq!(bench.folder(ADA, DECOMPOSED).id, ids[1]);
-    // and one of them can be given the name that new ones have
+    // The decomposed folder can be renamed to the composed form that new folders use.
     assert_eq!(bench.spelled(rename(DECOMPOSED, COMPOSED)), Response::Done);
     let now = bench.folder(ADA, DECOMPOSED);
     assert_eq!((now.name.as_str(), now.id, now.exists), (COMPOSED, ids[1], 1));
@@ -198,12 +200,12 @@ fn a_full_mailbox_can_copy_within_itself_but_not_without_end() {
         assert!(matches!(copied, Response::Copied { .. }), "{copied:?}");
     }
     assert_eq!(bench.request(copy(&[1], "Trash")), full);
-    // the quota is one all the same
+    // The quota still applies to new messages.
     let new =
         NewItem { message: Message("x".into()), flags: Flags::default(), received: Timestamp(0) };
     let append = Request::Append { mailbox: ADA, folder: "Trash".into(), messages: vec![new] };
     assert_eq!(bench.request(append), full);
-    // two in INBOX: together they would be one too many
+    // Expunging one copy from INBOX makes room for exactly one more copy.
     let flags = Flags { system: Flags::DELETED, keywords: Vec::new() };
     bench.request(Request::SetFlags {
         mailbox: ADA,

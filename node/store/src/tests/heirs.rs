@@ -1,4 +1,4 @@
-//! The mailbox of a removed user becomes a folder of somebody else.
+//! Tests mailbox transfer, in which the mailbox of a removed user becomes a folder of another user.
 
 use super::{moving::World, *};
 use crate::{BodyHash, FolderUse, MoveEnd, Refusal, machine::HANDED_OVER, machine::fuzz};
@@ -17,7 +17,7 @@ fn messages(bench: &mut Bench, mailbox: MailboxId) -> u64 {
     }
 }
 
-/// All that makes a message the same one elsewhere, by folder, in order.
+/// The attributes of each message that a transfer must preserve, by folder and in UID order.
 type Content = Vec<(String, Vec<(BodyHash, Flags, Timestamp, u32)>)>;
 
 fn content(bench: &mut Bench, mailbox: MailboxId) -> Content {
@@ -27,7 +27,7 @@ fn content(bench: &mut Bench, mailbox: MailboxId) -> Content {
     let mut all = Vec::new();
     for folder in folders {
         let mut found = Vec::new();
-        // in portions: an answer has a thousand
+        // The items are read in pages because a response holds at most 1,000.
         for first in (1..folder.uid_next).step_by(1000) {
             let uids = UidSet(vec![(first, first + 999)]);
             let (folder, parts) = (folder.id, Parts::default());
@@ -42,7 +42,7 @@ fn content(bench: &mut Bench, mailbox: MailboxId) -> Content {
     all
 }
 
-/// Ada with messages of all kinds in many folders.
+/// Fills many of Ada's folders with messages of various kinds.
 fn fill(bench: &mut Bench) {
     let deep = ["level"; 16].join("/");
     for name in ["work/old", "work/\u{e4}rger", &deep] {
@@ -61,7 +61,7 @@ fn fill(bench: &mut Bench) {
     bench.append_many(ADA, "INBOX", HANDED_OVER * 2);
 }
 
-/// Hands over until there is no more; before each step something happens.
+/// Runs the transfer to completion and calls `before` ahead of each batch.
 fn to_the_end(bench: &mut Bench, mut before: impl FnMut(&mut Bench)) {
     for _ in 0..100 {
         before(bench);
@@ -85,7 +85,7 @@ fn an_heir_gets_every_message_once_with_flags_and_dates_wherever_it_stops() {
     let mut late = 0;
     loop {
         bench = bench.restart();
-        // mail that was accepted before the user left
+        // Mail that was accepted before the user was removed arrives during the transfer.
         if late < 2 {
             bench.append(ADA, "INBOX", &["Subject: late\r\n\r\n"]);
             (late, all) = (late + 1, all + 1);
@@ -105,7 +105,7 @@ fn an_heir_gets_every_message_once_with_flags_and_dates_wherever_it_stops() {
     let deep = ["level"; 16].join("/");
     for (name, mut items) in before {
         let found = match name == deep {
-            // there is no room for a level more
+            // This folder is already at the maximum depth, so it cannot be nested one level deeper.
             true => after.iter().find(|(found, _)| found.starts_with(&format!("{UNDER}/level ("))),
             false => after.iter().find(|(found, _)| *found == format!("{UNDER}/{name}")),
         };
@@ -113,7 +113,7 @@ fn an_heir_gets_every_message_once_with_flags_and_dates_wherever_it_stops() {
         if name == "INBOX" {
             found.truncate(items.len());
         }
-        // what is the same in all is in any order
+        // The order of identical messages does not matter.
         items.dedup();
         found.dedup();
         assert_eq!(found, items, "{name}");
@@ -127,7 +127,7 @@ fn an_heir_gets_every_message_once_with_flags_and_dates_wherever_it_stops() {
     };
     assert_eq!(purposes.count(), 1, "one folder for sent mail");
 
-    // what comes too late makes no mailbox that nobody would find
+    // A late request must not recreate the mailbox, because no user could reach it.
     let gone = Response::Refused(Refusal::NoSuchMailbox(ADA));
     let quota = Quota::default();
     for late in [
@@ -159,7 +159,8 @@ async fn a_mailbox_follows_an_heir_who_moves_to_another_store_meanwhile() {
         fill(inner.bench(1));
         messages(inner.bench(1), ADA)
     });
-    // a portion before every fourth question of the move, until the heir's mailbox is frozen
+    // Transfer one batch before every fourth request of the move, until the target mailbox is
+    // frozen.
     let mut questions = 0;
     world.meanwhile(move |inner| {
         questions += 1;

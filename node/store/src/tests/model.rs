@@ -1,4 +1,4 @@
-//! Random requests, compared with a model that does the same in the plainest way.
+//! Compares the effects of random requests with a simple reference model.
 
 use std::collections::BTreeMap;
 
@@ -181,7 +181,7 @@ impl Model {
     }
 }
 
-/// The request of a step; `None` if the folder that it needs is not there.
+/// Builds the request for an operation. Returns `None` if the folder that it needs does not exist.
 fn request(
     step: &Do,
     ids: &BTreeMap<&str, FolderId>,
@@ -282,7 +282,7 @@ fn compare(bench: &mut Bench, model: &Model, past: &[ModSeq]) {
     assert_eq!(answer, Response::Quota { usage, quota: Quota::default() });
 }
 
-/// The flags in memory are those in the database, after each change.
+/// Checks that the cached flags match the model. The test calls this after every change.
 fn marks(bench: &mut Bench, model: &Model) {
     let all = folders(bench);
     for (name, place) in &model.places {

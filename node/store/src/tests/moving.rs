@@ -1,4 +1,5 @@
-//! Moving mailboxes between two stores, a directory that only knows moves, and a client that never stops.
+//! Tests mailbox moves between stores, with a mock directory that tracks only moves and a client
+//! that writes continuously.
 
 mod client;
 mod crashes;

@@ -1,4 +1,4 @@
-//! Commands that were damaged on their way.
+//! Tests corrupt commands and malformed messages.
 
 use rand::{Rng, SeedableRng, rngs::StdRng};
 

@@ -1,4 +1,5 @@
-//! Calendars and address books: conditions, changes, and that they come along wherever their mailbox goes.
+//! Tests calendars and address books: preconditions, change tracking, and mailbox moves and
+//! transfers.
 
 use super::{moving::World, *};
 use crate::{
@@ -68,7 +69,7 @@ fn objects(bench: &mut Bench, mailbox: MailboxId, folder: FolderId, which: Which
     }
 }
 
-/// Names that changed and went, and how far that is.
+/// Returns the names of the changed and of the removed objects, and the current modseq.
 fn changes(bench: &mut Bench, folder: FolderId, since: u64) -> (Vec<String>, Vec<String>, u64) {
     let request = Request::ObjectChanges { mailbox: ADA, folder, since, limit: 1000 };
     match bench.request(request) {
@@ -83,7 +84,7 @@ fn hash(text: &str) -> BodyHash {
     BodyHash(*blake3::hash(text.as_bytes()).as_bytes())
 }
 
-/// An object's name and bytes.
+/// The name and content of an object.
 type Named = (String, Option<Bytes>);
 
 #[test]
@@ -123,13 +124,13 @@ fn an_object_is_stored_only_where_the_condition_holds() {
     is(&bench.request(remove("a.ics", Only::Body(hash("one")))), "changed");
     is(&bench.request(remove("a.ics", Only::Body(hash("two")))), "done");
     is(&bench.request(remove("a.ics", Only::Always)), "not found");
-    // its UID is free again
+    // The UID of the removed object can be used again.
     is(&bench.request(put(work, "c.ics", "1", "four", Only::New)), "new");
     let all = objects(&mut bench, ADA, work, Which::All);
     let texts: Vec<_> = all.iter().map(|one| one.content.as_deref().unwrap()).collect();
     assert_eq!(texts, [b"three", &b"four"[..]]);
     fuzz::check(bench.reader(), "objects");
-    // mail programs see nothing of it
+    // Mail clients cannot see or change the calendar.
     let Response::Folders(mail) = bench.request(Request::Folders { mailbox: ADA }) else {
         panic!("no folders")
     };
@@ -172,7 +173,7 @@ fn what_changed_since_is_told_until_it_is_forgotten() {
     let (changed, removed, second) = changes(&mut bench, work, first);
     assert_eq!((changed, removed), (vec!["c".to_owned()], vec!["a".into(), "b".into()]));
     assert_eq!(changes(&mut bench, work, second), (Vec::new(), Vec::new(), second));
-    // made again: one entry, and it is there
+    // A recreated object is reported once, as changed.
     bench.request(put(work, "b", "b", "again", Only::New));
     assert_eq!(changes(&mut bench, work, first).0, ["c", "b"]);
     for number in 0..20_010 {
@@ -291,7 +292,7 @@ fn objects_count_towards_the_quota_and_a_full_mailbox_can_make_room() {
     fuzz::check(bench.reader(), "full");
 }
 
-/// All that must be the same elsewhere.
+/// Returns all the state that a move or a transfer must preserve.
 fn content(bench: &mut Bench, mailbox: MailboxId) -> Vec<(ObjectFolder, Vec<Object>)> {
     let all = folders(bench, mailbox);
     all.into_iter()
@@ -322,7 +323,7 @@ async fn calendars_move_with_their_mailbox_while_they_are_used() {
     world.meanwhile(move |inner| {
         turn += 1;
         let bench = inner.bench(1);
-        // some of it is refused once the mailbox is frozen or gone
+        // Some of these requests are rejected once the mailbox is frozen or has moved.
         match turn % 4 {
             0 => bench.request(put(work, "0.ics", "0.ics", &turn.to_string(), Only::Always)),
             1 => bench.request(put(people, &turn.to_string(), &turn.to_string(), "x", Only::New)),

@@ -1,4 +1,4 @@
-//! Requests that read.
+//! Tests read requests.
 
 use super::*;
 use crate::{BodyHash, Refusal, Structure};
@@ -99,7 +99,7 @@ fn search_finds_what_matches() {
     bench.done(Request::Append { mailbox: ADA, folder: "INBOX".into(), messages });
     let folder = bench.folder(ADA, "INBOX").id;
     let header = |name: &str, value: &str| Query::Header(name.into(), value.into());
-    let day = |day: u64| Timestamp(1_793_491_200_000 + (day - 1) * 86_400_000); // November 2026
+    let day = |day: u64| Timestamp(1_793_491_200_000 + (day - 1) * 86_400_000); // The days are in November 2026.
     use Query::*;
     for (query, expected) in [
         (All, vec![1, 2]),
@@ -151,7 +151,7 @@ fn envelopes_are_searched_without_reading_messages() {
     for (query, found, open) in [
         (header("Subject", "grüße"), vec![1], vec![]),
         (header("subject", "nobody wrote this"), vec![], vec![]),
-        // whether there is an empty one only the message tells
+        // Only the message itself shows whether it has an empty Subject field or none.
         (header("subject", ""), vec![1], vec![2]),
         (Query::Not(Box::new(header("subject", "grüße"))), vec![2], vec![]),
         (Query::And(vec![header("subject", "grüße"), header("from", "ada")]), vec![1], vec![]),

@@ -1,4 +1,4 @@
-//! Answers that are remembered, within bounds.
+//! Tests the size limit of the response cache that deduplicates requests.
 
 use super::*;
 use crate::FlagChange;
@@ -10,7 +10,8 @@ fn bytes(bench: &Bench) -> i64 {
     bench.reader().query_row(sql, [], |row| row.get(0)).unwrap()
 }
 
-/// Turns a flag over on all items, each with as many keywords as it may have: an answer of megabytes.
+/// Toggles a flag on all items. Each item has the maximum number of keywords, so the response takes
+/// megabytes.
 fn turn(bench: &mut Bench, folder: FolderId, number: u128, since: Option<u64>) -> (Call, Response) {
     let change = if number.is_multiple_of(2) { FlagChange::Add } else { FlagChange::Remove };
     let request = Request::SetFlags {
@@ -26,7 +27,8 @@ fn turn(bench: &mut Bench, folder: FolderId, number: u128, since: Option<u64>) -
     (call, answer)
 }
 
-/// Changes every other of some thousand items: the answer names the others one by one. Also all items.
+/// Makes a conditional change that conflicts on every second one of 6,000 items, so that the
+/// response lists each conflict separately. Returns the call and the set of all UIDs.
 fn of_thousands(bench: &mut Bench) -> (Call, UidSet) {
     let count = 6000;
     bench.append_many(ADA, "Archive", count as usize);
@@ -62,7 +64,7 @@ fn long_answers_are_shortened_when_they_are_too_many_and_no_request_is_done_twic
     }
     let folder = bench.folder(ADA, "INBOX").id;
     let thousands = of_thousands(&mut bench);
-    // somebody else has changed one of them
+    // Another client has changed one of the items.
     let known = bench.folder(ADA, "INBOX").highest_modseq;
     let change = Request::SetFlags {
         mailbox: ADA,
@@ -92,7 +94,8 @@ fn long_answers_are_shortened_when_they_are_too_many_and_no_request_is_done_twic
     for (number, (call, first)) in calls.into_iter().enumerate() {
         let again = bench.call(call);
         if number < 3 {
-            // whoever asked has to see to those that were left out
+            // A shortened response keeps the conflicts, because the caller must handle the items
+            // that were skipped.
             let conflicting = if number == 0 { set(&[7]) } else { UidSet::default() };
             let short = Response::Flagged { changed: Vec::new(), conflicting };
             assert_eq!(again, short, "{number}");

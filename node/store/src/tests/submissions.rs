@@ -1,4 +1,4 @@
-//! Messages that are held, let go and called back.
+//! Tests submissions that are held, released and cancelled.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -101,7 +101,7 @@ fn a_repetition_goes_once_and_one_that_comes_late_does_not_undo_a_cancel() {
     bench.submit(Cancel(DeliveryId(1))).unwrap();
     assert_eq!(bench.submit(add(3, 7, &[], None)), Ok((1, Cancelled)));
     assert_eq!(bench.queued(), []);
-    // who has seen that means it
+    // A client that has seen the cancelled submission really intends to send the message again.
     for id in [4, 5] {
         assert_eq!(bench.submit(add(id, 7, &[1], None)), Ok((4, Final)));
     }

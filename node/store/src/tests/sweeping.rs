@@ -1,4 +1,4 @@
-//! Folders that are removed at once and erased in portions.
+//! Tests folders and mailboxes that are removed immediately and then erased in batches.
 
 use std::{path::Path, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::{
     machine::{PORTION, fuzz},
 };
 
-/// Ada with so many items in a folder of their own; each second body is in INBOX, too.
+/// Creates Ada's mailbox with `items` items in a new folder. Every second message is also in INBOX.
 fn with_folder(name: &str, items: usize) -> Bench {
     let mut bench = Bench::with_ada();
     fill(&mut bench, name, items);
@@ -52,7 +52,8 @@ fn a_removed_folder_is_gone_at_once_and_erased_in_portions_whatever_happens_betw
     assert_eq!(bench.request(Request::Folder { mailbox: ADA, name: "big".into() }), gone);
     assert_eq!(bench.request(Request::Uids { mailbox: ADA, folder }), gone);
     assert_eq!(bench.rows("items"), (many + inbox) as i64);
-    // the name is free, and may be used up again before the first folder is erased
+    // The name is free immediately, so it can be reused and removed again before the first folder
+    // is erased.
     fill(&mut bench, "big", 2);
     bench.done(discard("big"));
     let mut left = bench.rows("items");
@@ -105,7 +106,7 @@ async fn open(folder: &Path) -> (Node, Store) {
     (node, store)
 }
 
-/// Number of items in the database of a store that may be open.
+/// Counts the items in the database of a store, which may be running.
 fn items(folder: &Path) -> i64 {
     let db = Connection::open(folder.join("store/store.db")).unwrap();
     db.busy_timeout(Duration::from_secs(5)).unwrap();
@@ -129,7 +130,7 @@ async fn a_store_erases_what_was_removed_by_itself_and_after_a_restart() {
             assert!(!matches!(answer, Response::Refused(_)), "{answer:?}");
         }
         if is_restarted {
-            // past the handle: the background task has yet to hear of it
+            // The command bypasses the store handle, so that the background task is not notified.
             let call = Call { id: RequestId(1), at: Timestamp(1), request: discard("big") };
             let Ok(prepared) = prepare(call) else { panic!() };
             store.group().propose(prepared.command).await.unwrap();

@@ -1,4 +1,4 @@
-//! What is done to an index in the background, in steps that are short enough for a question to wait for one.
+//! Background maintenance of an index, in tasks that are short enough for a query to wait for one.
 
 use std::time::Duration;
 
@@ -19,41 +19,45 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-/// Between two looks for messages that were removed. No search finds those, whatever the file has.
+/// The interval between scans for deleted messages. Searches never return deleted messages, even
+/// while the index still has them.
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Their words leave the file after so long, or when they are a tenth of all: for that all of it is written anew.
+/// The terms of deleted messages are removed from the file after this time, or when they make up a
+/// tenth of all messages. This requires rewriting the whole index.
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Documents that are looked at in one step.
+/// The number of documents that one task checks.
 const DOCUMENTS: u32 = 4096;
-/// Pages that are written anew in one step.
+/// The number of pages that one task rewrites.
 const PAGES: i32 = 256;
 
-/// Notes: when removed messages were last looked for and the modseq of the mailbox then; how many wait to leave, and since when.
+/// The metadata keys for the time of the last scan for deleted messages, the mailbox's modseq at
+/// that time, the number of deleted messages that await a rewrite, and the time since which they
+/// have waited.
 const LOOKED: &str = "looked";
 const MODSEQ: &str = "modseq";
 const REMOVED: &str = "removed";
 const SINCE: &str = "since";
 
-/// The next step of a visit.
+/// The next task of an indexing job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Chore {
-    /// Finds what is new.
+    /// Starts the job and looks for new messages.
     Begin,
     Read,
-    /// Looks for removed messages behind this document.
+    /// Removes the documents of deleted messages, starting after this document.
     Forget(DocumentId),
-    /// Writes the terms anew, without theirs.
+    /// Rewrites the index without the terms of deleted messages.
     Rewrite,
-    /// The same for this list of the vocabulary.
+    /// Removes the words of deleted messages from this vocabulary list.
     Sift(u32),
-    /// `again`: something is left for a later visit.
+    /// The job is complete. `again` is set if work remains for a later job.
     Done {
         again: bool,
     },
 }
 
 impl Index {
-    /// Does one step and returns the next.
+    /// Runs one task and returns the next.
     pub(super) fn work(
         &mut self,
         source: &Source<'_>,
@@ -70,7 +74,7 @@ impl Index {
             Chore::Rewrite => {
                 let before = self.db.total_changes();
                 self.db.execute("INSERT INTO words (words, rank) VALUES ('merge', ?)", [-PAGES])?;
-                // that is how FTS5 says that there was nothing to do
+                // FTS5 signals that there was nothing to merge by making fewer than two changes.
                 Ok(if self.db.total_changes() - before < 2 { Chore::Sift(0) } else { chore })
             }
             Chore::Sift(list) if list < LISTS => {
@@ -110,7 +114,8 @@ impl Index {
             self.map.save(&self.db)?;
         }
         if self.has_changed(source)? && self.is_older(LOOKED, DAY, now)? {
-            // now: what is removed during the look is found by the next one
+            // Record the modseq now, so that the next scan finds messages that are deleted during
+            // this one.
             file::set_note(&self.db, MODSEQ, -signed(source.mailbox.modseq))?;
             return Ok(Chore::Forget(0));
         }
@@ -128,7 +133,7 @@ impl Index {
             .query_map([after, DOCUMENTS], |row| Ok((row.get(0)?, row.get(1)?)))?
             .collect::<Result<_, _>>()?;
         let Some(&(last, _)) = some.last() else {
-            // negative as long as the look has not come to its end
+            // The stored modseq is negative until the scan completes.
             file::set_note(&self.db, MODSEQ, file::note(&self.db, MODSEQ)?.abs())?;
             file::set_note(&self.db, LOOKED, signed(now.0))?;
             return self.rewrite_if_due(source, now);
@@ -147,7 +152,7 @@ impl Index {
                 file::set_note(&all, SINCE, signed(now.0))?;
             }
             file::set_note(&all, REMOVED, waiting + gone)?;
-            // their numbers may be given to others
+            // The ids of the removed documents may be reused.
             (self.map, self.last) = (Map::default(), None);
         }
         all.commit()?;
@@ -172,7 +177,8 @@ impl Index {
         Ok(file::note(&self.db, MODSEQ)? != signed(source.mailbox.modseq))
     }
 
-    /// Also if the clock was set back by so much.
+    /// Returns whether the stored time is at least `than` away from now. This also covers a clock
+    /// that was set back.
     fn is_older(&self, note: &str, than: Duration, now: Timestamp) -> rusqlite::Result<bool> {
         let then = Timestamp(unsigned(file::note(&self.db, note)?));
         Ok(now.since(then).max(then.since(now)) >= than)

@@ -1,28 +1,29 @@
-//! A message as the index takes it.
+//! Converts a message into a document for the full-text index.
 
 use std::collections::HashSet;
 
 use super::terms::{HEAD, Kind, pairs, push_term, runs};
 use crate::read::{fold::fold, text::Searchable};
 
-/// Bytes of a message's text that are indexed.
+/// The maximum size of the body text that is indexed.
 pub(super) const MAX_TEXT: usize = 200_000;
-/// The same for each field, and for the names of attachments.
+/// The maximum indexed size of each header field and of the attachment names.
 const MAX_FIELD: usize = 32_000;
-/// The same for one word.
+/// The maximum indexed size of one word.
 pub(super) const MAX_WORD: usize = 512;
 
 /// The terms of a message.
 #[derive(Default)]
 pub(super) struct Document {
-    /// Subject, from, to, cc, bcc, body, names of attachments.
+    /// The Subject, From, To, Cc, Bcc, body and attachment name columns.
     pub columns: [String; 7],
-    /// Body and names have words that are not here.
+    /// The body or the attachment names contain words that were not indexed.
     pub partial: bool,
 }
 
 impl Document {
-    /// Adds the words of body and names to `vocabulary`.
+    /// Builds the document, and adds the words of the body and the attachment names to
+    /// `vocabulary`.
     pub(super) fn of(message: &[u8], vocabulary: &mut HashSet<String>) -> Self {
         let Searchable { fields, body, names } = Searchable::of(message);
         let mut document = Self::default();
@@ -41,13 +42,13 @@ impl Document {
         document
     }
 
-    /// Bytes of its terms.
+    /// Returns the size of the terms in bytes.
     pub(super) fn size(&self) -> usize {
         self.columns.iter().map(String::len).sum()
     }
 }
 
-/// Appends the terms of a folded text; whether no word was cut.
+/// Appends the terms of a folded text, and returns whether no word was truncated.
 fn write(folded: &str, mark: &str, terms: &mut String, mut seen: impl FnMut(&str)) -> bool {
     let mut whole = true;
     for run in runs(folded) {

@@ -1,4 +1,5 @@
-//! The file of one mailbox. It says which words the message with a hash has, and that stays true whatever becomes of the store.
+//! The index database of one mailbox. It maps message hashes to their terms, so it stays valid
+//! whatever happens to the store.
 
 use std::{
     collections::HashSet,
@@ -12,7 +13,8 @@ use rusqlite::{Connection, ErrorCode, OptionalExtension, Result, ffi, params};
 use super::{document::Document, vocabulary};
 use crate::{BodyHash, rows::cached};
 
-/// Raised when the tables change, or the text or the terms of a message: all files are made again then.
+/// The version must be incremented when the tables, the extracted text or the terms change. All
+/// indexes are then rebuilt.
 const FORMAT: i32 = 1;
 
 const TABLES: &str = "
@@ -27,12 +29,13 @@ CREATE INDEX vocabulary_by_list ON vocabulary (list);
 CREATE TABLE notes (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
 ";
 
-/// Number of a message in the file, from 1 on.
+/// Identifies a message within the index. Ids start at 1.
 pub(super) type DocumentId = u32;
 
-/// Opens or makes it.
+/// Opens or creates an index database.
 pub(super) fn open(path: &Path) -> Result<Connection> {
-    // not its parents: a store that was given up stays away. What fails here fails in the next line, too.
+    // Parent directories are not created, so that a removed store does not reappear. Any failure
+    // here is reported by the next line.
     let _ = path.parent().map(fs::create_dir);
     let mut db = Connection::open(path)?;
     db.busy_timeout(Duration::from_secs(5))?;
@@ -57,13 +60,14 @@ pub(super) fn open(path: &Path) -> Result<Connection> {
     Ok(db)
 }
 
-/// What is a letter, and how it is folded, changes with Unicode.
+/// Returns the effective format version. It includes the Unicode versions, which determine
+/// tokenisation and folding.
 fn version() -> i32 {
     let [(a, b, _), (c, d, _)] = [char::UNICODE_VERSION, unicode_normalization::UNICODE_VERSION];
     [a, b, c, d].into_iter().fold(FORMAT, |sum, part| sum * 64 + i32::from(part))
 }
 
-/// Removes one that is closed, if it is there.
+/// Removes the files of a closed index, if they exist.
 pub(super) fn remove(path: &Path) -> io::Result<()> {
     for end in ["-wal", "-shm", "-journal", ""] {
         let mut name = path.as_os_str().to_owned();
@@ -76,7 +80,8 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a new file would do better: the fault is not with the machine.
+/// Returns whether rebuilding the index would help, because the error is not caused by the
+/// environment.
 pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
     use ErrorCode::{CannotOpen, DatabaseBusy, DiskFull, OutOfMemory, SystemIoFailure};
     let code = error.sqlite_error_code();
@@ -88,12 +93,11 @@ pub(super) fn document(db: &Connection, hash: &BodyHash) -> Result<Option<Docume
     cached(db, sql)?.query_row([&hash.0], |row| row.get(0)).optional()
 }
 
-/// The highest number of a document.
 pub(super) fn highest(db: &Connection) -> Result<DocumentId> {
     cached(db, "SELECT coalesce(max(id), 0) FROM documents")?.query_row([], |row| row.get(0))
 }
 
-/// Adds messages that are not there, with the words of their bodies.
+/// Adds messages that are not indexed yet, with the words of their bodies.
 pub(super) fn add(
     db: &Connection,
     documents: &[(BodyHash, Document)],
@@ -106,7 +110,8 @@ pub(super) fn add(
         cached(db, "INSERT INTO documents (id, hash, partial) VALUES (?, ?, ?)")?
             .execute(params![id, &hash.0, document.partial])?;
     }
-    // last: other statements in between could make FTS5 write what it has gathered
+    // The FTS5 inserts come last, because other statements in between could make FTS5 flush its
+    // pending data.
     let sql = "INSERT INTO words (rowid, subject, sender, recipient, cc, bcc, body, names)
                VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
     for (id, (_, document)) in (first..).zip(documents) {
@@ -116,7 +121,7 @@ pub(super) fn add(
     all.commit()
 }
 
-/// A number that is kept by its name; 0 at first.
+/// Returns the metadata value with this name, or 0 if it is not set.
 pub(super) fn note(db: &Connection, name: &str) -> Result<i64> {
     let mut statement = cached(db, "SELECT value FROM notes WHERE name = ?")?;
     Ok(statement.query_row([name], |row| row.get(0)).optional()?.unwrap_or(0))
@@ -130,12 +135,12 @@ pub(super) fn set_note(db: &Connection, name: &str, value: i64) -> Result<()> {
     Ok(())
 }
 
-/// Some of the documents.
+/// A set of document ids.
 #[derive(Clone)]
 pub(super) struct Set(Vec<bool>);
 
 impl Set {
-    /// All of them, or none.
+    /// Creates a set with all documents or with none.
     pub(super) fn new(db: &Connection, all: bool) -> Result<Self> {
         Ok(Self(vec![all; highest(db)? as usize + 1]))
     }
@@ -148,17 +153,16 @@ impl Set {
         self.0.iter().filter(|has| **has).count()
     }
 
-    /// Keeps those that the other one has, too.
     pub(super) fn narrow(&mut self, other: &Self) {
         self.0.iter_mut().zip(&other.0).for_each(|(has, other)| *has &= other);
     }
 
-    /// Adds those that match an expression of FTS5.
+    /// Adds the documents that match an FTS5 expression.
     pub(super) fn add_matching(&mut self, db: &Connection, expression: &str) -> Result<()> {
         self.add(cached(db, "SELECT rowid FROM words WHERE words MATCH ?")?.query([expression])?)
     }
 
-    /// Adds those of which only a part was indexed.
+    /// Adds the documents that were only partly indexed.
     pub(super) fn add_partial(&mut self, db: &Connection) -> Result<()> {
         self.add(cached(db, "SELECT id FROM documents WHERE partial")?.query([])?)
     }

@@ -1,8 +1,8 @@
-//! For the fuzzer.
+//! Fuzzes the full-text tokeniser and query parser.
 
 use super::{Field, Words, document::Document};
 
-/// Takes any bytes as a message that is indexed, and as a question about themselves.
+/// Uses arbitrary bytes both as a message to index and as a query against it.
 pub(crate) fn words(data: &[u8]) {
     let document = Document::of(data, &mut Default::default());
     assert!(document.columns.iter().all(|terms| !terms.contains(['"', '\n', '\0'])));

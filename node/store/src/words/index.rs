@@ -1,4 +1,4 @@
-//! The open index of one mailbox: reading messages into it, and what people ask of it.
+//! The open index of one mailbox, which indexes messages and answers queries.
 
 use std::{collections::HashSet, path::Path};
 
@@ -19,18 +19,19 @@ use crate::{
     store::query::load,
 };
 
-/// So many new messages a question reads before it answers.
+/// A query first indexes the pending messages if there are at most this many.
 pub(super) const FEW: usize = 1000;
-/// Where there are more, it reads so many: the rest would take too long anyway.
+/// If more messages are pending, a query indexes only this many of the newest, because the rest
+/// would take too long anyway.
 pub(super) const NEWEST: usize = 128;
-/// Bytes that a question reads at most; see [`Index::read`].
+/// The maximum number of bytes that a query indexes. See [`MailboxIndex::index_pending`].
 const PATIENCE: usize = 16 << 20;
-/// The same for one transaction, and so for one step in the background.
+/// The maximum number of bytes per transaction, and therefore per background task.
 pub(super) const PORTION: usize = 512 << 10;
-/// What each message counts beside its text.
+/// The cost of each message in addition to its text.
 const EACH: usize = 1024;
 
-/// One state of the store.
+/// A snapshot of one mailbox in the store's database.
 pub(super) struct Source<'a> {
     pub db: &'a Connection,
     pub bodies: &'a BodyLog,
@@ -38,7 +39,7 @@ pub(super) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Its folders of mail.
+    /// Returns the mailbox's mail folders.
     pub(super) fn folders(&self) -> Result<Vec<FolderRow>, Stop> {
         let mut all = FolderRow::all(self.db, &self.mailbox)?;
         all.retain(|row| row.folder.is_there() && row.folder.purpose.is_mail());
@@ -55,7 +56,7 @@ impl Source<'_> {
         self.body(item.folder, item.uid)?.map(|body| read::stored(self.db, body)).transpose()
     }
 
-    /// Adds the bodies of those of some ascending uids that are still there.
+    /// Appends the body row ids of the items that still exist. `uids` must be in ascending order.
     fn bodies(&self, folder: &FolderRow, uids: &[Uid], bodies: &mut Vec<i64>) -> Result<(), Stop> {
         let id = folder.folder.id;
         if uids.len() <= folder.folder.exists as usize / 8 {
@@ -81,7 +82,8 @@ impl Source<'_> {
 pub(super) struct Index {
     pub db: Connection,
     pub map: Map,
-    /// What IMAP asked last, as long as it is all that is known: it asks for one piece of a folder after the other.
+    /// The result of the last IMAP search, kept until the index changes. IMAP repeats the same
+    /// search for each UID range of a folder.
     pub last: Option<(FolderId, InBodies)>,
 }
 
@@ -90,7 +92,7 @@ impl Index {
         Ok(Self { db: file::open(path)?, map: Map::default(), last: None })
     }
 
-    /// See [`Map::list`].
+    /// See [`DocumentMap::list`].
     pub(super) fn list(
         &mut self,
         source: &Source<'_>,
@@ -103,7 +105,8 @@ impl Index {
         Ok(())
     }
 
-    /// Reads the newest unread messages: `most` of them, or until their terms and some of their size come to `bytes`.
+    /// Indexes the newest pending messages. It stops after `max` messages, or when their terms plus
+    /// a fraction of their size reach `bytes`.
     pub(super) fn read(
         &mut self,
         source: &Source<'_>,
@@ -124,7 +127,7 @@ impl Index {
                     || file::document(&self.db, &hash)?.is_some();
                 if !is_known {
                     let Ok(message) = load(source.bodies, stored) else {
-                        // the store gets it from another replica by itself
+                        // The store fetches the body from another replica by itself.
                         self.map.failed.push(item);
                         continue;
                     };
@@ -144,12 +147,12 @@ impl Index {
         Ok(())
     }
 
-    /// Gives the bodies that could not be read another try.
+    /// Queues the messages whose bodies could not be read for another attempt.
     pub(super) fn try_again(&mut self) {
         self.map.unread.extend(std::mem::take(&mut self.map.failed));
     }
 
-    /// The messages that have the words; `expression` is theirs.
+    /// Returns the messages that match the query. `expression` is the query's FTS5 expression.
     pub(super) fn matches(
         &mut self,
         source: &Source<'_>,

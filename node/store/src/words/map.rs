@@ -1,5 +1,6 @@
-//! Which document each item of a mailbox is, and which items are yet to be read. Only in memory, and made by the hashes: rows and
-//! even uids may mean other messages after a start.
+//! Maps the items of a mailbox to documents and tracks the items that await indexing. The map is
+//! held only in memory and is built from body hashes, because row ids and even UIDs may refer to
+//! other messages after a restart.
 
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -15,12 +16,12 @@ use crate::{
     rows::{FolderRow, cached, signed},
 };
 
-/// Items that are fetched from the store at a time.
+/// The number of items that are fetched from the store per query.
 const PAGE: u32 = 4096;
-/// In place of the document of an item that was not read.
+/// The document id of an item that has not been indexed.
 pub(super) const UNREAD: DocumentId = 0;
 
-/// An item that has no document; the newest is the greatest.
+/// An item without a document. Newer items compare greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Unread {
     received: i64,
@@ -32,22 +33,22 @@ pub(super) struct Unread {
 pub(super) struct Map {
     folders: BTreeMap<FolderId, Listed>,
     pub unread: BinaryHeap<Unread>,
-    /// Their bodies could not be read the last time.
+    /// The items whose bodies could not be read on the last attempt.
     pub failed: Vec<Unread>,
 }
 
 struct Listed {
     validity: u32,
-    /// It began with the first uid.
+    /// The list starts at the first UID.
     whole: bool,
-    /// Items from here on are not in it.
+    /// The first UID that has not been listed.
     next: Uid,
-    /// Ascending; with items that have gone since.
+    /// The items in ascending UID order, including any that have since been expunged.
     items: Vec<(Uid, DocumentId)>,
 }
 
 impl Map {
-    /// Forgets all other folders.
+    /// Removes all folders except these.
     pub(super) fn keep(&mut self, folders: &[FolderRow]) {
         let there: std::collections::BTreeSet<_> =
             folders.iter().map(|row| row.folder.id).collect();
@@ -61,7 +62,8 @@ impl Map {
         self.failed.retain(|item| item.folder != id);
     }
 
-    /// Takes in the items of folders: all of them (`whole`), or those that came since the file last had all. Whether there were any.
+    /// Lists the items of folders: all of them if `full` is set, and otherwise those added since
+    /// the index was last complete. Returns whether any item was added.
     pub(super) fn list(
         &mut self,
         (store, index): (&Connection, &Connection),
@@ -104,7 +106,7 @@ impl Map {
         Ok(any)
     }
 
-    /// The items of a folder that were listed.
+    /// Returns the listed items of a folder.
     pub(super) fn items(&self, folder: FolderId) -> &[(Uid, DocumentId)] {
         self.folders.get(&folder).map_or(&[], |listed| &listed.items)
     }
@@ -117,12 +119,13 @@ impl Map {
         }
     }
 
-    /// Whether all that was listed has a document.
+    /// Returns whether every listed item has a document.
     pub(super) fn is_read(&self) -> bool {
         self.unread.is_empty() && self.failed.is_empty()
     }
 
-    /// Notes how far the folders were read. It saves the background some work; no question relies on it.
+    /// Saves the UID up to which each folder is indexed. This only saves background work, and no
+    /// query relies on it.
     pub(super) fn save(&self, index: &Connection) -> rusqlite::Result<()> {
         let all = index.unchecked_transaction()?;
         for (id, listed) in self.folders.iter().filter(|(_, listed)| listed.next > 1) {
@@ -150,11 +153,11 @@ fn page(
         .collect::<Result<_, _>>()?)
 }
 
-/// Finds documents by their hash: one by one, and when that is asked often, in a list of all.
+/// Finds documents by hash. After many individual lookups, it loads all hashes into memory.
 #[derive(Default)]
 struct Documents {
     asked: u32,
-    /// By the first half of the hash.
+    /// All documents, sorted by the first half of their hash.
     all: Option<Vec<([u8; 16], DocumentId)>>,
 }
 

@@ -1,5 +1,6 @@
-//! What the index knows of any piece of text, as IMAP looks for it: in the middle of words, too, and with its accents. It says yes or
-//! no only where reading the message would say the same.
+//! Answers IMAP substring searches from the index. They match inside words and are sensitive to
+//! accents. The index gives a definite result only where reading the message would give the same
+//! result.
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -15,16 +16,18 @@ use super::{
 };
 use crate::{FolderId, Uid, UidSet, read};
 
-/// So many new messages are indexed first. More are quicker read than indexed.
+/// Pending messages are indexed first if there are at most this many. With more, reading them is
+/// faster than indexing them.
 const FEW: usize = 100;
-/// Words of a piece that are looked up, the longest first.
+/// The maximum number of words of a substring that are looked up, longest first.
 const MAX_RUNS: usize = 4;
-/// Longest run of pairs that is looked up, in bytes.
+/// The maximum length of a bigram run that is looked up.
 const MAX_PAIRED: usize = 256;
-/// So many words are looked up in the time that it takes to read a message.
+/// The number of word lookups that take as long as reading one message.
 const WORDS_EACH: usize = 4;
 
-/// Which messages of a folder have some pieces of folded text in their bodies. Cheap to clone.
+/// The messages of a folder whose bodies do or do not contain each folded substring. Cheap to
+/// clone.
 #[derive(Clone, Default)]
 pub(crate) struct InBodies(Arc<Vec<Known>>);
 
@@ -35,10 +38,11 @@ struct Known {
 }
 
 impl InBodies {
-    /// Pieces of one search that the index is asked for.
+    /// The maximum number of substrings per search that are looked up in the index.
     pub(crate) const MAX_PIECES: usize = 32;
 
-    /// `None`: only the message tells.
+    /// Returns whether the body contains the substring, or `None` if the message must be read to
+    /// decide.
     pub(crate) fn has(&self, piece: &str, uid: Uid) -> Option<bool> {
         let known = self.0.iter().find(|known| known.piece == piece)?;
         if known.no.contains(uid) { Some(false) } else { known.yes.contains(uid).then_some(true) }
@@ -83,7 +87,7 @@ impl Index {
     }
 }
 
-/// The documents whose terms may have a piece, and whether they all do.
+/// Returns the documents whose terms may contain a substring, and whether all of them certainly do.
 fn narrowed(db: &Connection, piece: &str) -> rusqlite::Result<(Set, bool)> {
     let mut runs: Vec<_> = runs(piece).take(64).collect();
     runs.sort_by_key(|run| Reverse(run.text.len()));
@@ -94,13 +98,14 @@ fn narrowed(db: &Connection, piece: &str) -> rusqlite::Result<(Set, bool)> {
         if run.text == piece {
             return Ok((found, true));
         }
-        // what stands between words is not in the index
+        // The index omits the characters between words, so the result is only a superset.
         possible.narrow(&found);
     }
     Ok((possible, false))
 }
 
-/// The documents that have one run of a piece; `None` if it is in more than `most` words.
+/// Returns the documents that contain one run of a substring, or `None` if the run occurs in more
+/// than `max` words.
 fn with_run(
     db: &Connection,
     piece: &str,
@@ -118,13 +123,13 @@ fn with_run(
         found.add_matching(db, &expression)?;
         return Ok(Some(found));
     }
-    // where the piece goes on, the word does not
+    // Where the substring continues beyond the run, the run must be at a word boundary.
     let edge = |goes_on: bool| if goes_on { "\n" } else { "" };
     let (before, behind) = (edge(run.at > 0), edge(run.at + run.text.len() < piece.len()));
     let Some(words) = vocabulary::with(db, &[before, run.text, behind].concat(), most)? else {
         return Ok(None);
     };
-    // one look at the file for all of them
+    // One read transaction covers all lookups.
     let _all = db.unchecked_transaction()?;
     for word in words {
         found.add_matching(db, &exactly(&word))?;
@@ -132,7 +137,7 @@ fn with_run(
     Ok(Some(found))
 }
 
-/// The expression for a word of a body, as it is spelt.
+/// Returns the FTS5 expression for a body word with exactly this spelling.
 pub(super) fn exactly(word: &str) -> String {
     let mut expression = String::from('"');
     push_term(word, &mut expression);

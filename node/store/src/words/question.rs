@@ -1,4 +1,5 @@
-//! What people look for. Nothing that they type is syntax of the index: only terms get there, and those have no quotes.
+//! Parses full-text queries. User input never becomes FTS5 syntax: only terms reach the index, and
+//! they contain no quotes.
 
 use std::ops::Range;
 
@@ -10,29 +11,29 @@ use crate::{
     read::fold::{fold, fold_into},
 };
 
-/// Fewer letters than these are the beginning of a word only in subjects and people: nearly every text has such a word.
+/// A shorter word matches as a prefix only in subjects and addresses, because nearly every body
+/// would match.
 const SHORT: usize = 3;
-/// Bytes of a text in which places are looked for.
+/// The length of the prefix of a text in which matches are highlighted.
 const MAX_TEXT: usize = 1 << 20;
 
-/// Where words are looked for.
+/// The part of a message in which a query searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Field {
-    /// In all of the others.
+    /// All of the other fields.
     Any,
-    /// The subject.
     Subject,
-    /// Names and addresses of the senders.
+    /// The display names and addresses in From.
     From,
-    /// Those of the recipients.
+    /// The display names and addresses in To.
     To,
-    /// Those who get a copy.
+    /// The display names and addresses in Cc.
     Cc,
-    /// Those who get a blind copy.
+    /// The display names and addresses in Bcc.
     Bcc,
     /// The text of all parts.
     Body,
-    /// Names of attachments.
+    /// The file names of attachments.
     FileName,
 }
 
@@ -51,34 +52,36 @@ impl From<TextIn> for Field {
     }
 }
 
-/// Words that must all be there, each as the beginning of a word; "in quotes" whole and in a row. Case and accents do not count.
+/// A full-text query. Every word must match as a word prefix, and a quoted phrase must match whole
+/// words in sequence. Case and accents are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Words {
-    /// Where.
     pub field: Field,
-    /// As it was typed. If it is blank every message matches, if it has only signs none.
+    /// The query as the user typed it. A blank query matches every message, and one with only
+    /// punctuation matches none.
     pub text: String,
 }
 
-/// Terms in a row.
+/// A sequence of consecutive terms.
 #[derive(Debug, PartialEq, Eq)]
 struct Phrase {
-    /// With each, whether it is only the beginning of a term.
+    /// The terms, each with whether it matches as a prefix.
     terms: Vec<(String, bool)>,
-    /// It ends with the beginning of a word that is [`SHORT`].
+    /// The phrase ends with a prefix shorter than [`MIN_BODY_PREFIX_CHARS`].
     short: bool,
 }
 
 impl Words {
-    /// Longest text in bytes.
+    /// The maximum length of a query.
     pub const MAX_BYTES: usize = 1024;
-    /// Most words.
+    /// The maximum number of words in a query.
     pub const MAX_WORDS: usize = 64;
-    /// Most of these in one query.
+    /// The maximum number of full-text conditions in one email query.
     pub const MAX_CONDITIONS: usize = 32;
 
-    /// Where any of the words are in a text, in bytes: ascending and apart. `of`: what the text is, such as [`Field::Subject`] or
-    /// [`Field::Body`]; words that are looked for elsewhere have no places in it.
+    /// Returns the ascending, disjoint byte ranges at which the query's words occur in a text.
+    /// `field` says which part of the message the text is, such as [`SearchField::Subject`] or
+    /// [`SearchField::Body`]. A query for a different field has no matches.
     pub fn places(&self, of: Field, text: &str) -> Vec<Range<usize>> {
         if ![Field::Any, of].contains(&self.field) {
             return Vec::new();
@@ -92,7 +95,7 @@ impl Words {
                 });
                 if let (true, Some((_, first)), Some((term, last))) = (fit, row.first(), row.last())
                 {
-                    // one character of a pair
+                    // The query matched only the first character of a bigram.
                     let alone = !term.contains(END)
                         && wanted.last().is_some_and(|(wanted, _)| wanted != term);
                     let width = text.get(last.start..).and_then(|rest| rest.chars().next());
@@ -112,7 +115,7 @@ impl Words {
         places
     }
 
-    /// What the index is asked; empty if there is no word.
+    /// Returns the FTS5 expression, which is empty if the query has no words.
     pub(super) fn expression(&self) -> Result<String, Refusal> {
         let each = self.phrases()?.into_iter().map(|phrase| match self.field {
             Field::Any => format!("({} OR {})", phrase.written(true), phrase.written(false)),
@@ -146,7 +149,8 @@ impl Words {
     }
 }
 
-/// What is in quotes or ends at a space; whether its last word is whole; the rest. A quote that is open is still being typed.
+/// Splits off the first quoted phrase or space-delimited word. Returns it, whether its last word
+/// must match whole, and the rest. An unclosed quote is treated as still being typed.
 fn first_piece(text: &str) -> (&str, bool, &str) {
     let is_quote = |c: char| matches!(c, '"' | '„' | '“' | '”' | '«' | '»');
     let cut = |text, end: usize| {
@@ -160,7 +164,7 @@ fn first_piece(text: &str) -> (&str, bool, &str) {
         let end = inner.match_indices(is_quote).find(|(at, _)| !is_escaped(inner, *at));
         return end.map_or((inner, false, ""), |(end, _)| cut(inner, end));
     }
-    // an apostrophe is no quote
+    // A single quote counts only in pairs, because it may be an apostrophe.
     if let Some(inner) = text.strip_prefix('\'')
         && let Some(end) = inner.find("' ").or(inner.strip_suffix('\'').map(str::len))
     {
@@ -172,7 +176,7 @@ fn first_piece(text: &str) -> (&str, bool, &str) {
 
 impl Phrase {
     fn of(folded: &str, whole: bool) -> Option<Self> {
-        // `kept`: accents without a letter count only between words
+        // Accents without a base letter count only between words, so `kept` excludes trailing ones.
         let (mut terms, mut last, mut kept) = (Vec::new(), None, 0);
         for run in runs(folded) {
             if run.kind == Kind::Paired {
@@ -198,14 +202,15 @@ impl Phrase {
                 term.pop();
                 short = term.chars().count() < SHORT;
             }
-            // in the text the run may go on
+            // The run may continue in the text.
             Kind::Paired if term == last.text => *begins = true,
             Kind::Paired => drop(terms.pop()),
         }
         Some(Self { terms, short })
     }
 
-    /// As they are looked for in subjects and people (`head`), or in the rest.
+    /// Returns the terms as they are searched in subjects and addresses (`is_header`) or in the
+    /// other fields.
     fn terms(&self, head: bool) -> Vec<(String, bool)> {
         let mut terms = self.terms.clone();
         if let Some((last, _)) = terms.last_mut().filter(|_| self.short && !head) {
@@ -223,9 +228,9 @@ impl Phrase {
     }
 }
 
-/// The terms of a text that is not folded, with their places in it.
+/// Returns the terms of an unfolded text with their byte ranges.
 fn located(text: &str) -> Vec<(String, Range<usize>)> {
-    // for each folded byte, the character that it comes from
+    // `from` maps each folded byte to the range of its source character.
     let (mut folded, mut from) = (Vec::new(), Vec::new());
     for (at, c) in text.char_indices().take_while(|(at, _)| *at < MAX_TEXT) {
         fold_into(c.encode_utf8(&mut [0; 4]), &mut folded);

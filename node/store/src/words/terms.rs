@@ -1,34 +1,36 @@
-//! From folded text to the terms of the index, the same way for messages and questions.
+//! Converts folded text into index terms, in the same way for messages and queries.
 //!
-//! What a character is does not depend on its neighbours. So a piece of a word is in a text exactly if it is in one of the text's
-//! words, which is what IMAP's search counts on.
+//! The class of a character does not depend on its neighbours. A fragment of a word therefore
+//! occurs in a text exactly if it occurs in one of the text's words, and IMAP search relies on
+//! this.
 
 use unicode_normalization::char::is_combining_mark;
 
-/// Ends a word in a term; its spelling follows if that differs from its plain form.
+/// Ends the unaccented word in a term. The exact spelling follows if it differs.
 pub(super) const END: char = '_';
-/// Begins terms of subjects and people: whoever looks there does not wade through those of all bodies.
+/// The prefix of terms from subjects and addresses, so that searches in these fields need not scan
+/// the terms of all bodies.
 pub(super) const HEAD: &str = "#";
 
-/// How a script sets words apart.
+/// The way in which a script is split into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// By spaces.
+    /// The script separates words with spaces.
     Word,
-    /// Not at all: each character is a term together with the next one.
+    /// The script has no word separators, so each character forms a term with the next one.
     Paired,
 }
 
-/// Characters of one kind in a row.
+/// A sequence of characters of the same kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Run<'a> {
     pub kind: Kind,
-    /// Where it begins in the text.
+    /// The byte offset of the run in the text.
     pub at: usize,
     pub text: &'a str,
 }
 
-/// The runs of a folded text.
+/// Splits a folded text into runs.
 pub(super) fn runs(folded: &str) -> impl Iterator<Item = Run<'_>> {
     let mut from = 0;
     std::iter::from_fn(move || {
@@ -40,13 +42,14 @@ pub(super) fn runs(folded: &str) -> impl Iterator<Item = Run<'_>> {
     })
 }
 
-/// Each character of a run with the next one, the last one alone; and where they begin in it.
+/// Returns the bigrams of a run, followed by its last character alone, each with its byte offset.
 pub(super) fn pairs(run: &str) -> impl Iterator<Item = (usize, &str)> {
     let ends = run.char_indices().map(|(at, _)| at).skip(2).chain([run.len(); 2]);
     run.char_indices().zip(ends).filter_map(|((at, _), end)| Some((at, run.get(at..end)?)))
 }
 
-/// Appends the term of a word. Its beginning is found by people, who do not mind accents; all of it by IMAP, which does.
+/// Appends the term for a word. Accent-insensitive queries match its prefix, and IMAP search, which
+/// is accent-sensitive, matches the whole term.
 pub(super) fn push_term(word: &str, term: &mut String) {
     let start = term.len();
     push_plain(word, term);
@@ -75,7 +78,7 @@ pub(super) fn push_plain(word: &str, plain: &mut String) {
     }
 }
 
-/// `None`: it stands between words.
+/// Returns the kind of a character, or `None` for a separator.
 fn kind(c: char) -> Option<Kind> {
     if c.is_ascii() {
         return c.is_ascii_alphanumeric().then_some(Kind::Word);
@@ -84,12 +87,13 @@ fn kind(c: char) -> Option<Kind> {
     counts.then(|| if is_paired(c) { Kind::Paired } else { Kind::Word })
 }
 
-/// What people leave out when they type. The vowel signs of Indian scripts are letters, not accents.
+/// Returns whether a character is a mark that users omit when typing. The vowel signs of Indic
+/// scripts are letters, not accents.
 fn is_accent(c: char) -> bool {
     match c {
-        // a soft hyphen, the Arabic stretch, joiners
+        // The soft hyphen, the Arabic tatweel and the zero-width joiners.
         '\u{ad}' | '\u{640}' | '\u{200c}' | '\u{200d}' => true,
-        // accents, points of Hebrew and Arabic, selectors of variants
+        // Combining accents, Hebrew and Arabic points, and variation selectors.
         '\u{300}'..='\u{6ff}' | '\u{1ab0}'..='\u{1aff}' | '\u{1dc0}'..='\u{1dff}' => {
             is_combining_mark(c)
         }
@@ -100,9 +104,9 @@ fn is_accent(c: char) -> bool {
 
 fn is_paired(c: char) -> bool {
     matches!(c,
-        // Thai, Lao, Tibetan, Burmese, Korean (which folding takes apart); Khmer
+        // Thai, Lao, Tibetan, Burmese, Korean (which folding decomposes into jamo) and Khmer.
         '\u{e00}'..='\u{11ff}' | '\u{1780}'..='\u{17ff}'
-        // Chinese and Japanese
+        // Chinese and Japanese.
         | '\u{2e80}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}'
-    ) && !matches!(c, '\u{10a0}'..='\u{10ff}') // Georgian has spaces
+    ) && !matches!(c, '\u{10a0}'..='\u{10ff}') // Georgian uses spaces.
 }

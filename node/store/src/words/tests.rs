@@ -1,4 +1,4 @@
-//! Indexes beside a state machine that is driven by hand.
+//! Tests the full-text indexes against a state machine that the test drives directly.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -14,7 +14,7 @@ use crate::{
 };
 
 const ASKING: Asking = Asking { mailbox: ADA, at: Duration::ZERO, may_write: true };
-/// Of one who finds the index as it is.
+/// The context of a search that uses the index without updating it.
 const LOOKING: Asking = Asking { may_write: false, ..ASKING };
 
 fn indexes(bench: &Bench) -> Indexes {
@@ -37,7 +37,7 @@ fn remove(bench: &mut Bench, uids: &[Uid]) {
     bench.done(Request::Remove { mailbox: ADA, folder, uids: set(uids) });
 }
 
-/// The uids of what is found, in whatever folder, and whether that is all.
+/// Returns the UIDs of the matching messages in all folders, and whether the result is complete.
 fn find(
     bench: &Bench,
     indexes: &Indexes,
@@ -52,7 +52,7 @@ fn find(
     (uids, found.complete)
 }
 
-/// A whole visit of the background; whether it is to come again.
+/// Runs a full pass of background index maintenance. Returns whether another pass is needed later.
 fn visit(indexes: &Indexes, now: Timestamp) -> bool {
     let mut chore = Chore::Begin;
     loop {

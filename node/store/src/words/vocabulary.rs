@@ -1,6 +1,8 @@
-//! The words of all bodies of a mailbox, to find those that have a piece in them. FTS5 lists its terms only by reading all of itself.
+//! The vocabulary of all bodies in a mailbox, which is used to find the words that contain a
+//! substring. FTS5 can list its terms only by reading the whole index.
 //!
-//! Lists with one word in each line. New ones are appended, which writes little, and merged when they have become as long as the old.
+//! The vocabulary is stored as lists with one word per line. New words are appended, which writes
+//! little, and a list is merged when the appended part has grown as large as the rest.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -9,12 +11,13 @@ use rusqlite::{Connection, Result, params};
 
 use crate::rows::cached;
 
-/// Words are spread over so many lists, so that merging one of them takes little time and memory.
+/// The number of lists over which words are sharded, so that merging one takes little time and
+/// memory.
 pub(super) const LISTS: u32 = 32;
-/// Bytes below which merging is not worth while.
+/// The size below which merging is not worthwhile.
 const SMALL: i64 = 64 << 10;
 
-/// Adds words, which may be there already.
+/// Adds words, which may already be present.
 pub(super) fn add(db: &Connection, words: &HashSet<String>) -> Result<()> {
     let mut lists = vec![Vec::new(); LISTS as usize];
     for word in words {
@@ -35,13 +38,13 @@ fn append(db: &Connection, list: u32, merged: bool, words: Vec<&str>) -> Result<
     Ok(())
 }
 
-/// Whether more was appended to a list than it had when it was merged.
+/// Returns whether more has been appended to a list than it held after its last merge.
 pub(super) fn has_grown(db: &Connection, list: u32) -> Result<bool> {
     let sql = "SELECT total(length(words) * (1 - 2 * merged)) > ? FROM vocabulary WHERE list = ?";
     cached(db, sql)?.query_row(params![SMALL / i64::from(LISTS), list], |row| row.get(0))
 }
 
-/// Leaves each word of a list once, if it is to be kept.
+/// Deduplicates a list and drops the words that `keep` rejects.
 pub(super) fn merge(
     db: &Connection,
     list: u32,
@@ -65,7 +68,8 @@ pub(super) fn merge(
     append(db, list, true, kept)
 }
 
-/// The words that have a piece in them, if they are no more than `most`. A line end in the piece is the beginning or end of the word.
+/// Returns the words that contain a substring, or `None` if there are more than `max`. A line feed
+/// in the substring matches the start or end of a word.
 pub(super) fn with(db: &Connection, piece: &str, most: usize) -> Result<Option<BTreeSet<String>>> {
     let (finder, mut found) = (memmem::Finder::new(piece), BTreeSet::new());
     let mut statement = cached(db, "SELECT words FROM vocabulary")?;

@@ -1,4 +1,5 @@
-//! A store on several nodes: any of them serves it, none of them is needed, nothing is lost or doubled.
+//! Tests a replicated store: any node can serve it, no single node is required, and no mail is lost
+//! or duplicated.
 
 use std::{
     io::{Read, Seek, SeekFrom, Write},
@@ -64,12 +65,12 @@ async fn any_node_takes_mail_and_shows_it() {
     for service in [Service::STORE, Service::BODIES] {
         assert!(cluster.wires.longest(service) < MAX_MESSAGE / 4);
     }
-    // a node without a replica
+    // A node without a replica can also serve the store.
     assert!(cluster.stores(1).store(GroupId(2)).is_none());
     let request = Request::Spool { after: posthouse_store::SpoolId(0), limit: 1, due: None };
     let spool = cluster.stores(1).request_in(GroupId(2), request).await.unwrap();
     assert_eq!(spool, Response::Spool(Vec::new()));
-    // nobody has asked since, and yet it is known
+    // The node notices that the store is unreachable without sending another request.
     assert!(cluster.stores(1).answers(GroupId(2)));
     cluster.wires.cut(NodeId(2), None);
     assert!(!cluster.stores(1).answers(GroupId(2)));
@@ -130,7 +131,7 @@ async fn what_comes_again_after_a_lost_answer_is_there_once() {
         done(cluster.stores(2), deliver(number, &[ADA], b"text\r\n")).await;
         assert!(cluster.wires.lost_all(Service::STORE));
     }
-    // the same delivery by another request
+    // The same delivery is repeated under a different request id.
     done(cluster.stores(3), deliver(5, &[ADA], b"text\r\n")).await;
     assert_eq!(inbox(cluster.stores(3)).await.len(), 5);
 }
@@ -169,7 +170,7 @@ async fn bodies_fill_a_replica_no_faster_than_it_is_allowed() {
     let began = Instant::now();
     cluster.wires.heal();
     until("all bodies came", || late.state().fetched_bodies == 10).await;
-    // the first one goes at once
+    // The first body is not delayed by the rate limit.
     let least = Duration::from_secs_f64(9.0 * LARGE as f64 / rate as f64);
     assert!(began.elapsed() >= least, "{:?}", began.elapsed());
 }
@@ -184,7 +185,7 @@ async fn a_new_replica_gets_the_database_and_then_the_bodies() {
         done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, size))).await;
     }
     let group = cluster.store(1, 1).group().clone();
-    // nothing is left of the log: the new replica needs a snapshot
+    // The checkpoint truncates the log, so the new replica needs a snapshot.
     group.checkpoint().await.unwrap();
     let new = cluster.open(GroupId(1), 2, false).await;
     group.add_learner(NodeId(2)).await.unwrap();
@@ -208,7 +209,7 @@ async fn wait_for_body(cluster: &Cluster, node: u64) {
     }
 }
 
-/// Flips a byte in the middle of the first body of a replica's body log.
+/// Flips two bits in the middle of the first body in a replica's body log.
 fn damage(cluster: &Cluster, node: u64) {
     let folder = cluster.machine(node).folder.path().join("store-1/bodies");
     let mut files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -239,7 +240,7 @@ async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
     assert_eq!(body(cluster.stores(2), item.body).await.unwrap(), text(1, LARGE));
     let scrub = cluster.store(1, 1).scrub(None).await.unwrap();
     assert_eq!((scrub.sound, scrub.repaired.len(), scrub.damaged.len()), (1, 0, 0), "{scrub:?}");
-    // found by the scrub of a replica that does not lead
+    // The scrub of a follower also detects and repairs the corruption.
     damage(&cluster, 3);
     let scrub = cluster.store(3, 1).scrub(None).await.unwrap();
     assert_eq!((scrub.repaired.len(), scrub.damaged.len()), (1, 0), "{scrub:?}");
@@ -247,7 +248,8 @@ async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
     assert_eq!((scrub.sound, scrub.repaired.len()), (1, 0), "{scrub:?}");
 }
 
-/// The replica may have been opened again by then, on the same files.
+/// A stopped replica must not write, because another instance may already have opened the same
+/// files.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_has_ended_writes_no_bodies() {
     let cluster = with_ada().await;
@@ -274,13 +276,13 @@ async fn a_replica_that_has_ended_writes_no_bodies() {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_reach_every_node_at_once() {
     let mut cluster = Cluster::new(4).await;
-    // its feed may begin as soon as there is a store
+    // The event feed of node 4 may start as soon as a store exists.
     let far = cluster.stores(4).events();
     cluster.add_store(GroupId(1), &[1, 2, 3]).await;
     cluster.mailbox(ADA, 1).await;
     let mut watched: Vec<_> = (1..=3).map(|node| (node, cluster.stores(node).events())).collect();
     watched.push((4, far));
-    // the feed of the node without a replica begins with this
+    // On the node without a replica, the feed starts with `Event::Missed`.
     let (_, far) = watched.last_mut().unwrap();
     while far.recv().await.unwrap() != Event::Missed {}
     let mut times: Vec<Vec<Duration>> = vec![Vec::new(); 5];
@@ -291,7 +293,8 @@ async fn events_reach_every_node_at_once() {
             loop {
                 match events.recv().await.unwrap() {
                     Event::Folder { mailbox: ADA, modseq, .. } if modseq >= number + 2 => break,
-                    // a feed that began anew on a busy machine: whoever gets this looks for changes
+                    // On a busy machine, the feed may restart. A subscriber that receives this
+                    // event checks for changes itself.
                     Event::Missed => break,
                     _ => {}
                 }
@@ -302,7 +305,7 @@ async fn events_reach_every_node_at_once() {
     for (node, times) in times.iter_mut().enumerate().skip(1) {
         times.sort();
         println!("events at node {node}: median {:?}, longest {:?}", times[10], times[19]);
-        // not the longest: the machine may be busy with something else
+        // The test checks the median rather than the maximum because the machine may be busy.
         assert!(times[10] < Duration::from_millis(200), "node {node}: {times:?}");
     }
 }

@@ -1,4 +1,5 @@
-//! Writers that say what they do, and what must be there of it afterwards.
+//! Shared test support: writers that report their operations, and a model of what the store must
+//! contain afterwards.
 #![allow(dead_code, reason = "each test uses its part")]
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -18,14 +19,14 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-/// Number of writers, each with a mailbox.
+/// The number of writers. Each has its own mailbox.
 pub(crate) const WRITERS: u64 = 4;
 
 pub(crate) fn mailbox(writer: u64) -> MailboxId {
     MailboxId(Uuid::from_u128(u128::from(writer) + 1))
 }
 
-/// Opens node and store under `folder`.
+/// Opens a node and its store under `folder`.
 pub(crate) async fn open(env: Environment, folder: &Path) -> Result<(Node, Store), OpenError> {
     let options = NodeOptions::alone(NodeId(1), folder.join("log"));
     let node = Node::open(env, options).await?;
@@ -39,24 +40,24 @@ pub(crate) async fn open(env: Environment, folder: &Path) -> Result<(Node, Store
     Ok((node, store))
 }
 
-/// What a writer does; written and read as text.
+/// The kind of operation that a writer performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Action {
-    /// Append a small message.
+    /// Appends a small message.
     Small,
-    /// Append one that goes to the body log.
+    /// Appends a message that is large enough for the body log.
     Large,
-    /// Deliver to two mailboxes and the spool.
+    /// Delivers to two mailboxes and the spool.
     Deliver,
-    /// Set a keyword on an item of the INBOX.
+    /// Sets a keyword on an item in INBOX.
     Flag(u32),
-    /// Move an item of the INBOX to Archive.
+    /// Moves an item from INBOX to Archive.
     Move(u32),
-    /// Checkpoint the group.
+    /// Checkpoints the group.
     Checkpoint,
 }
 
-/// An action of a writer with its number.
+/// A numbered operation of a writer. It is passed between processes as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Op {
     pub(crate) writer: u64,
@@ -97,7 +98,7 @@ impl Op {
         Some(Self { writer, number, action })
     }
 
-    /// The message that it stores, which names it.
+    /// Returns the message that this operation stores. Its subject identifies the operation.
     pub(crate) fn message(&self) -> Vec<u8> {
         let length = match self.action {
             Action::Large => Store::INLINE_BODY + 1000 + (self.number as usize * 7919) % 40_000,
@@ -109,7 +110,7 @@ impl Op {
         text
     }
 
-    /// The call; the same each time.
+    /// Builds the call for this operation. The result is deterministic, including the request id.
     pub(crate) fn call(&self) -> Call {
         let mailbox = mailbox(self.writer);
         let message = Message(Bytes::from(self.message()));
@@ -168,7 +169,8 @@ impl Op {
     }
 }
 
-/// Mailboxes are made in order, so the ids of their INBOXes are known.
+/// Returns the id of a writer's INBOX, which is predictable because the mailboxes are created in
+/// order.
 pub(crate) fn inbox(writer: u64) -> posthouse_store::FolderId {
     posthouse_store::FolderId(writer * 6 + 1)
 }

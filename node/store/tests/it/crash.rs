@@ -1,4 +1,5 @@
-//! A process that is killed at any moment loses nothing that it acknowledged and doubles nothing.
+//! Tests that a process that is killed at any moment neither loses an acknowledged write nor
+//! duplicates one.
 
 use std::{
     path::Path,
@@ -17,11 +18,11 @@ use crate::common::{
     writer::{self, FILL, NEXT, PENDING},
 };
 
-/// Rounds that end at a random moment.
+/// The number of times that the child is killed at a random moment.
 const ROUNDS: u32 = 200;
-/// Items of the store that has to open fast.
+/// The number of items in the store whose opening time is measured.
 const ITEMS: u64 = 100_000;
-/// Between two comparisons with the model.
+/// The number of rounds between two comparisons with the model.
 const CHECK_EVERY: u32 = 20;
 
 #[test]
@@ -55,7 +56,7 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
     run(folder.path(), &mut model, None, Duration::from_millis(50));
     for point in failpoint::POINTS.iter().chain(FAIL_POINTS) {
         for visit in [1, 7] {
-            // checkpoints are rare
+            // Checkpoints are rare, so their fail points trigger on the first hit.
             let visit =
                 if point.contains("checkpoint") || point.contains("purge") { 1 } else { visit };
             let life = Duration::from_secs(20);
@@ -93,13 +94,15 @@ fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
             "{ITEMS} items: filled in {filled:?}, open in {opened:?}, uids in {:?}",
             started.elapsed()
         );
-        // the goal is 2 s on a quiet machine; this one may be busy with other tests
+        // The target is 2 s on an idle machine. The limit is higher because other tests may be
+        // running.
         assert!(opened < Duration::from_secs(10), "{opened:?}");
         node.shutdown().await.unwrap();
     });
 }
 
-/// Lets a child work until it is killed or ends itself at a fail point; whether it did.
+/// Runs a child until it is killed after `lifetime` or aborts at the fail point. Returns whether it
+/// aborted.
 fn run(folder: &Path, model: &mut Model, point: Option<String>, life: Duration) -> bool {
     let mut variables =
         vec![(PENDING, model.pending_text()), (NEXT, model.next.max(1).to_string())];

@@ -1,6 +1,9 @@
-//! Power cuts: the store writes to ext4 on a loop device; at some instant the image is copied as it
-//! is, with what had reached the block layer and nothing else, and a store is opened from the copy.
-//! Needs root, mkfs.ext4 and loop devices; without them the tests fail: a guarantee that was not tried is not kept.
+//! Tests power loss. The store writes to ext4 on a loop device. The test copies the image at one
+//! instant, so that the copy holds only the data that has reached the block layer, and opens a
+//! store from the copy.
+//!
+//! The tests require root, mkfs.ext4 and loop devices. Without these they fail rather than skip,
+//! because an untested guarantee cannot be relied on.
 
 use std::{
     path::{Path, PathBuf},
@@ -17,11 +20,11 @@ use crate::common::{
     writer::{self, Lines, NEXT, PAUSE},
 };
 
-/// Bytes of the image; sparse.
+/// The size of the sparse image in bytes.
 const IMAGE: u64 = 256 << 20;
-/// Cuts of one file system.
+/// The number of power cuts for each file system.
 const CUTS: u32 = 10;
-/// File systems.
+/// The number of file systems.
 const ROUNDS: u32 = 5;
 
 #[test]
@@ -86,14 +89,14 @@ impl Machine {
         self.model.hear(self.lines.so_far());
     }
 
-    /// Copies the image and compares the copy with what was acknowledged before.
+    /// Copies the image and compares the copy with the operations that were acknowledged before.
     fn cut(&mut self) -> Result<(), String> {
-        // stopped, so that the copy shows one instant
+        // The child is stopped so that the copy reflects a single instant.
         self.signal("-STOP");
         std::thread::sleep(Duration::from_millis(20));
         self.model.hear(self.lines.so_far());
-        // A file of its own each time: the last copy may still be mounted (see `Mount::drop`), and what is written
-        // back there must not reach this one.
+        // Each copy gets its own file. The previous copy may still be mounted (see `Mount::drop`),
+        // and its writeback must not reach the new one.
         self.cuts += 1;
         let copy = self.folder.path().join(format!("copy-{}", self.cuts));
         let copied = self.folder.path().join(format!("copied-{}", self.cuts));
@@ -102,7 +105,8 @@ impl Machine {
         if let Some(status) = self.child.try_wait().unwrap() {
             panic!("the child ended by itself ({status}): {}", self.lines.errors());
         }
-        // not a loss: it would make a test that waits for one see it
+        // A mount failure panics. If it were returned as an error, a test that expects data loss
+        // would mistake it for one.
         let mount = Mount::new(&copy, copied).unwrap();
         std::fs::remove_file(&copy).unwrap();
         verify(&mount.0, &self.model)
@@ -131,25 +135,28 @@ fn verify(folder: &Path, model: &Model) -> Result<(), String> {
     })
 }
 
-/// Copies again until nothing was written meanwhile (the kernel may write back at any time): a copy
-/// of several instants would show what no power cut can leave.
+/// Copies the image, and retries until no write occurred during the copy. The kernel may write back
+/// at any time, and a copy that spans several instants could show a state that no power cut can
+/// produce.
 ///
-/// The loop device counts its writes and knows those under way; time stamps of the image do not do, because
-/// they change before the data arrives.
+/// Writes are detected from the loop device's counters of completed and in-flight requests. The
+/// image's timestamps are unsuitable because they change before the data arrives.
 fn copy_of_one_instant(image: &Path, copy: &Path) {
     let name = loop_device(image);
     let writes = || {
         let stat = std::fs::read_to_string(format!("/sys/block/{name}/stat")).unwrap();
         let fields: Vec<u64> =
             stat.split_whitespace().map(|field| field.parse().unwrap()).collect();
-        // writes completed, and requests under way (Documentation/block/stat)
+        // These fields are the completed writes and the in-flight requests
+        // (Documentation/block/stat).
         (fields[4], fields[8])
     };
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         let before = writes();
         if before.1 == 0 {
-            // reads every byte: where the holes of a file are that is being written back is not to be trusted
+            // `dd` reads every byte, because the hole information of a file is unreliable during
+            // writeback.
             let (from, to) = (format!("if={}", text(image)), format!("of={}", text(copy)));
             run("dd", &[&from, &to, "bs=1M", "conv=sparse", "status=none"]).unwrap();
             if writes() == before {
@@ -161,7 +168,7 @@ fn copy_of_one_instant(image: &Path, copy: &Path) {
     }
 }
 
-/// Name of the loop device that the image is mounted by, such as `loop0`.
+/// Returns the name of the image's loop device, such as `loop0`.
 fn loop_device(image: &Path) -> String {
     let output = Command::new("losetup").args(["-n", "-O", "NAME", "-j", &text(image)]).output();
     let name = String::from_utf8(output.unwrap().stdout).unwrap();
@@ -174,7 +181,7 @@ fn make_image(path: &Path) -> Result<(), String> {
     run("mkfs.ext4", &["-q", "-E", "nodiscard,lazy_itable_init=0", &text(path)])
 }
 
-/// A mounted image; unmounted when dropped.
+/// A mounted image, which is unmounted on drop.
 struct Mount(PathBuf);
 
 impl Mount {
@@ -184,7 +191,8 @@ impl Mount {
         loop {
             match run("mount", &["-o", "loop", &text(image), &text(&at)]) {
                 Ok(()) => return Ok(Self(at)),
-                // another test may have got the free loop device first
+                // The mount is retried because another test may have taken the free loop device
+                // first.
                 Err(error) if Instant::now() >= deadline => return Err(error),
                 Err(_) => std::thread::sleep(Duration::from_millis(100)),
             }
@@ -194,7 +202,7 @@ impl Mount {
 
 impl Drop for Mount {
     fn drop(&mut self) {
-        // what still holds it open is about to end
+        // A lazy unmount is enough, because any process that still uses the mount is about to exit.
         let _ = run("umount", &["-l", &text(&self.0)]);
     }
 }

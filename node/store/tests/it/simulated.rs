@@ -1,15 +1,24 @@
-//! Three simulated nodes with the real directory and a real store, with everything going wrong from a seed.
+//! Runs the real directory and a real store on three simulated nodes, with faults that are derived
+//! from a seed.
 //!
-//! Network, clocks, log and body log are simulated. The databases are real files, because SQLite needs them: a crash leaves
-//! them as they were at that moment, a power cut without some of the end of their write-ahead logs. A crash in the middle of a
-//! write of SQLite is not shown here: `power_cut` and `crash` show that with real disks and processes.
+//! The network, the clocks, the Raft log and the body log are simulated. The databases are real
+//! files because SQLite requires them. A crash leaves them as they were at that moment, and a power
+//! cut also removes part of the tail of their write-ahead logs. Crashes in the middle of an SQLite
+//! write are not simulated; the `power_cut` and `crash` tests cover them with real disks and
+//! processes.
 //!
-//! What must hold: a message that was acknowledged is there once, with its text; a uid stays that of one message for ever;
-//! an event is there exactly if its invitation went out, once, and no cancellation did;
-//! what was removed is in the bin or has come back, once, and has one line in the trail;
-//! the archive has each message that is in a mailbox or went out, once, and no other, in a chain without a break;
-//! an email keeps its id and its thread, and stays where it was filed;
-//! settings are linearizable, so that they never go back; and when the faults end, all replicas have the same.
+//! The following invariants are checked:
+//!
+//! - An acknowledged message is stored exactly once, with its content intact.
+//! - A UID always refers to the same message.
+//! - An event exists if and only if its invitation was sent exactly once and no cancellation was
+//!   sent.
+//! - A deleted message is either recoverable or recovered, exists once, and has one audit entry.
+//! - The archive holds exactly one copy of each message that is in a mailbox or was sent, and no
+//!   others, and its hash chain is unbroken.
+//! - An email keeps its id and its thread, and stays in the folder in which it was filed.
+//! - Settings are linearizable, so they never revert.
+//! - All replicas converge after the faults end.
 
 use std::time::{Duration, Instant};
 
@@ -31,10 +40,10 @@ use clients::Clients;
 use cluster::{Cluster, ms};
 use faults::Faults;
 
-/// Simulated time within which everything must be well again once the faults ended.
+/// The simulated time within which the cluster must recover after the faults have ended.
 const RECOVERY: Duration = Duration::from_secs(60);
 
-/// One seed; what was done, or what does not hold.
+/// Runs the simulation for one seed. Returns a summary, or the violated invariant as an error.
 fn run(seed: u64) -> Result<String, String> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
     let mut cluster = Cluster::founded(random.random())?;
@@ -52,7 +61,7 @@ fn run(seed: u64) -> Result<String, String> {
     Ok(format!("{} {:?}", clients.ledger.summary(), cluster.counts))
 }
 
-/// Everybody must go on, and agree.
+/// Runs the cluster without faults until all client requests have completed and the replicas agree.
 fn recover(cluster: &mut Cluster, clients: &mut Clients) -> Result<(), String> {
     let (busy, end) = (cluster.world.now() + ms(1000), cluster.world.now() + RECOVERY);
     let mut differs = "a client has no answer".to_owned();
@@ -91,7 +100,7 @@ fn fixed_seeds_of_faults_lose_double_and_mix_up_no_mail_and_no_setting() {
     all_hold(seeds(4));
 }
 
-/// For a tenth of the minutes that [`MINUTES`] says, otherwise for some seconds.
+/// Runs for a tenth of the minutes that [`MINUTES_VAR`] specifies, or for five seconds by default.
 #[test]
 fn new_seeds_of_faults_lose_double_and_mix_up_no_mail_and_no_setting() {
     let minutes = std::env::var(MINUTES).ok().and_then(|value| value.parse::<f64>().ok());

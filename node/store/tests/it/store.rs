@@ -1,4 +1,4 @@
-//! The store behind its handle, with a group of one around it.
+//! Tests a store through its public handle, in a single-node Raft group.
 
 use std::sync::{
     Arc,

@@ -1,4 +1,4 @@
-//! Load for servers with CalDAV: what devices ask all day.
+//! Generates the CalDAV load that devices typically cause during a day.
 
 use std::{
     net::SocketAddr,
@@ -22,13 +22,13 @@ use tokio_util::sync::CancellationToken;
 
 const SPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav'";
 const DATA: &str = "<prop><getetag/><C:calendar-data/></prop>";
-/// People whose time is asked for at once.
+/// The number of attendees in one free/busy query.
 const COLLEAGUES: usize = 20;
 
-/// Where devices go.
+/// The CalDAV server under test.
 pub(crate) struct Server {
     address: SocketAddr,
-    /// Path at which they begin.
+    /// The path at which discovery starts.
     begin: String,
     password: String,
     tls: Arc<ClientConfig>,
@@ -57,7 +57,7 @@ impl Server {
     }
 }
 
-/// Somebody's device. It keeps its connection as long as the server does.
+/// A user's device. It reuses its connection for as long as the server keeps it open.
 struct Device<'s> {
     server: &'s Server,
     sign: String,
@@ -67,7 +67,7 @@ struct Device<'s> {
     token: String,
 }
 
-/// The first text within an element.
+/// Returns the first text inside the element `name`.
 fn within<'t>(text: &'t str, name: &str) -> Result<&'t str> {
     let rest = text.split_once(name).with_context(|| format!("no {name} in {text:.300}"))?.1;
     let texts = rest.split('>').skip(1).filter_map(|part| part.split('<').next());
@@ -75,7 +75,7 @@ fn within<'t>(text: &'t str, name: &str) -> Result<&'t str> {
 }
 
 impl<'s> Device<'s> {
-    /// Finds the way to the calendar with this last part of its path.
+    /// Discovers the user's calendar home. `calendar` is the last segment of the calendar's path.
     async fn new(server: &'s Server, user: &str, calendar: &str) -> Result<Self> {
         let sign = format!("Basic {}", STANDARD.encode(format!("{user}:{}", server.password)));
         let (home, token) = (server.begin.clone(), String::new());
@@ -129,7 +129,7 @@ impl<'s> Device<'s> {
         self.ask("REPORT", &self.calendar.clone(), ("Depth", "1"), body).await
     }
 
-    /// Asks what is new; how many entries are.
+    /// Sends a sync-collection report and returns the number of changed entries.
     async fn sync(&mut self) -> Result<usize> {
         let body = format!(
             "<sync-collection {SPACES}><sync-token>{}</sync-token><sync-level>1</sync-level><prop><getetag/></prop></sync-collection>",
@@ -140,7 +140,7 @@ impl<'s> Device<'s> {
         Ok(text.matches(".ics<").count())
     }
 
-    /// Until it has heard of everything; of how many.
+    /// Syncs until no changes remain, and returns the total number of changed entries.
     async fn catch_up(&mut self) -> Result<usize> {
         let mut all = 0;
         loop {
@@ -151,7 +151,7 @@ impl<'s> Device<'s> {
         }
     }
 
-    /// One of 336 days, and one of ten a series.
+    /// Stores an event on one of 336 days. Every tenth event recurs.
     async fn put(&mut self, name: &str, number: usize) -> Result<String> {
         let rule = if number.is_multiple_of(10) { "RRULE:FREQ=WEEKLY;COUNT=20\r\n" } else { "" };
         let (month, day, hour) = (number / 28 % 12 + 1, number % 28 + 1, number % 9 + 8);
@@ -182,14 +182,15 @@ impl<'s> Device<'s> {
     }
 }
 
-/// Seconds of processor time that a process has had.
+/// Returns the CPU time of a process in seconds.
 fn processor(pid: u32) -> Result<f64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let fields = text.rsplit_once(") ").context("no state")?.1.split(' ').skip(11).take(2);
     Ok(fields.map(str::parse::<f64>).sum::<Result<f64, _>>()? / 100.0)
 }
 
-/// All users at the same time, each with a new calendar: requests a second, and how many entries the answers have.
+/// Runs all users concurrently, each with a new calendar. Returns the requests per second and the
+/// number of entries in the responses.
 pub(crate) async fn rates(
     server: &Server,
     users: &[&str],
@@ -202,7 +203,7 @@ pub(crate) async fn rates(
         device.ask("MKCALENDAR", &device.calendar.clone(), ("Depth", "0"), String::new()).await?;
         devices.push(device);
     }
-    // Cyrus wants UIDs to differ in all calendars of a user
+    // Cyrus requires UIDs to be unique across all calendars of a user.
     let name = &format!("{name}-");
     let (own, whole) = (processor(std::process::id())?, Instant::now());
     for what in ["PUT", "sync without news", "events of a week", "50 events by name"] {
@@ -236,7 +237,8 @@ pub(crate) async fn rates(
     Ok(found.into())
 }
 
-/// What single requests cost a node that has the calendars of a whole company, in milliseconds.
+/// Measures the cost of single requests, in milliseconds, on a node that holds the calendars of a
+/// whole company.
 pub(crate) async fn company(
     server: &Server,
     users: &[&str],
@@ -247,7 +249,7 @@ pub(crate) async fn company(
     let mut asker = Device::new(server, first, "calendar").await?;
     let (outbox, from, to) = (format!("{}outbox/", asker.home), day(7), day(14));
     let mut times = [Vec::new(), Vec::new()];
-    // before anything else has read these calendars
+    // Free/busy is measured first, while no other request has read these calendars.
     for colleagues in users.chunks_exact(COLLEAGUES.min(users.len())).take(25) {
         let names: String =
             colleagues.iter().map(|name| format!("ATTENDEE:mailto:{name}\r\n")).collect();
@@ -277,7 +279,7 @@ pub(crate) async fn company(
         let begin = Instant::now();
         ensure!(device.catch_up().await? > 0, "{user} has no events");
         whole += begin.elapsed();
-        // it would be closed while the others catch up
+        // The server would close the idle connection while the other devices sync.
         device.open = None;
         devices.push(device);
     }
@@ -302,7 +304,8 @@ pub(crate) async fn company(
     ]))
 }
 
-/// A phone for each user, which wakes once in `pause`, until the input ends. Prints a line when all have synced once.
+/// Simulates one phone per user that syncs once per `interval`, until standard input ends. Prints a
+/// line when every phone has completed its initial sync.
 pub(crate) async fn phones(server: &Server, users: &[&str], pause: Duration) -> Result<Value> {
     let mut devices = Vec::new();
     for user in users {
@@ -327,7 +330,7 @@ pub(crate) async fn phones(server: &Server, users: &[&str], pause: Duration) -> 
         let first = start + pause.mul_f64(place as f64 / users.len() as f64);
         let (mut wakes, mut syncs) = (tokio::time::interval_at(first, pause), 0);
         while end.run_until_cancelled(wakes.tick()).await.is_some() {
-            // a phone that has slept has no connection
+            // A phone loses its connection while it sleeps.
             device.open = None;
             device.ask("PROPFIND", &device.home.clone(), ("Depth", "1"), listing.clone()).await?;
             if (place + syncs).is_multiple_of(5) {

@@ -1,4 +1,5 @@
-//! Writers of etcd: `etcdserverpb.KV/Put` by gRPC, that is HTTP/2 with a length before each message.
+//! Generates write load for etcd by calling `etcdserverpb.KV/Put` over gRPC, which is HTTP/2 with
+//! length-prefixed messages.
 
 use std::{
     net::SocketAddr,
@@ -12,9 +13,8 @@ use hyper::{Request, client::conn::http2::SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::{net::TcpStream, task::JoinSet};
 
-/// Writers that share a connection.
 const SHARE: usize = 32;
-/// Keys that the writers write to in turn.
+/// The number of keys that the writers cycle through.
 const KEYS: u64 = 10_000;
 const VALUE: usize = 1024;
 
@@ -28,7 +28,7 @@ async fn connect(address: SocketAddr) -> Result<SendRequest<Full<Bytes>>> {
     Ok(sender)
 }
 
-/// A PutRequest (key = 1, value = 2) as a gRPC message.
+/// Encodes a PutRequest (key = 1, value = 2) as a gRPC message.
 fn put(key: u64) -> Bytes {
     let key = format!("key-{key:06}");
     let mut message = BytesMut::new();
@@ -36,7 +36,7 @@ fn put(key: u64) -> Bytes {
     message.put_u8(key.len() as u8);
     message.put_slice(key.as_bytes());
     message.put_u8(0x12);
-    // a length of two groups of seven bits
+    // The length is a two-byte varint.
     message.put_u8((VALUE & 0x7f) as u8 | 0x80);
     message.put_u8((VALUE >> 7) as u8);
     message.put_bytes(0x5a, VALUE);
@@ -65,7 +65,7 @@ async fn put_once(
     Ok(())
 }
 
-/// Puts a second by so many writers, each with one at a time.
+/// Measures the puts per second of `writers` writers, each with one request in flight.
 pub(crate) async fn puts(
     address: SocketAddr,
     writers: u64,

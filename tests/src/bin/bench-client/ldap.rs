@@ -1,4 +1,4 @@
-//! Searches of an address book by many clients at a time.
+//! Generates concurrent searches of an LDAP address book.
 
 use std::time::{Duration, Instant};
 
@@ -7,20 +7,20 @@ use tokio::task::JoinSet;
 
 use crate::tls;
 
-/// What is searched, where, and by how many.
+/// The parameters of the LDAP benchmark.
 pub(crate) struct Load<'a> {
     pub(crate) url: &'a str,
     pub(crate) dn: &'a str,
     pub(crate) password: &'a str,
     pub(crate) base: &'a str,
-    /// How many people there are.
+    /// The number of people in the address book.
     pub(crate) people: usize,
-    /// Searches of each kind, of all clients together.
+    /// The number of searches per filter, summed over all clients.
     pub(crate) searches: usize,
     pub(crate) clients: usize,
 }
 
-/// Searches of each kind; `{}` is a number.
+/// The name and template of each search filter. `{}` is replaced by a number.
 const KINDS: &[(&str, &str)] = &[
     ("equality", "(mail=person{}@example.test)"),
     ("prefix", "(cn=Person {}*)"),
@@ -28,7 +28,7 @@ const KINDS: &[(&str, &str)] = &[
     ("or of three", "(|(cn=*erson {}1*)(mail=person{}1*)(sn=Family{}1))"),
 ];
 
-/// Rates, slowest hundredth and number of entries of each kind.
+/// Measures the rate, the 99th percentile latency and the number of entries for each filter.
 pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
     let mut bound = Vec::new();
     for _ in 0..load.clients.max(1) {
@@ -66,7 +66,7 @@ pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
     Ok(found.into())
 }
 
-/// One client: one search after the other.
+/// Runs the searches of one client sequentially. Returns the number of entries and the latencies.
 async fn searching(
     mut ldap: ldap3::Ldap,
     base: String,

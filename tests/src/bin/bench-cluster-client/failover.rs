@@ -1,4 +1,4 @@
-//! How long nobody is served when the leader of a store goes.
+//! Measures how long service is interrupted when the leader of a store fails.
 
 use std::{
     collections::BTreeMap,
@@ -21,22 +21,23 @@ use crate::{
     probe::{Gaps, Probes},
 };
 
-/// Ways to lose the leader of a store.
+/// The ways in which a store loses its leader.
 const WAYS: [&str; 3] = ["leader killed", "host lost without a word", "planned stop"];
-/// For how long all clients have to be served before a node goes, and again before it is taken for over.
+/// How long all clients must be served without interruption before a node is taken down, and again
+/// before the failover counts as complete.
 const CALM: Duration = Duration::from_millis(400);
 
-/// Milliseconds of each round.
+/// The measurements of each round, in milliseconds.
 #[derive(Default, serde::Serialize)]
 struct Found {
     accepted: Vec<u128>,
     session: Vec<u128>,
-    /// The longest time without an accepted message while the node came back.
+    /// The longest time without an accepted message while the node rejoined.
     back: Vec<u128>,
 }
 
-/// So many rounds of each way whose name has `wanted` in it, which take turns. Prints what was found so far after every round, so that an end before the
-/// last one costs nothing.
+/// Runs `rounds` rounds, alternating between the failure modes whose name contains `wanted`. Prints
+/// the results so far after every round, so that an interrupted run loses nothing.
 pub(crate) fn failover(rounds: &str, wanted: &str) -> Result<Value> {
     let rounds: usize = rounds.parse()?;
     let ways: Vec<_> = WAYS.into_iter().filter(|way| way.contains(wanted)).collect();
@@ -67,7 +68,8 @@ pub(crate) fn failover(rounds: &str, wanted: &str) -> Result<Value> {
     Ok(json!(found))
 }
 
-/// Set by the first SIGINT or SIGTERM: the round that runs is the last, and no node is left behind.
+/// Returns a flag that the first SIGINT or SIGTERM sets. The current round is then the last, and no
+/// node is left running.
 fn told_to_end() -> Result<Arc<AtomicBool>> {
     use tokio::signal::unix::{SignalKind, signal};
     let told = Arc::new(AtomicBool::new(false));
@@ -86,8 +88,8 @@ fn told_to_end() -> Result<Arc<AtomicBool>> {
     Ok(told)
 }
 
-/// The longest waits at the other nodes from the moment at which the leader goes until everybody has been served again for
-/// a while, and those until it is back.
+/// Runs one failover. Returns the longest gaps at the other nodes from the leader's failure until
+/// service is stable again, and from then until the node has rejoined.
 fn one(cluster: &mut TestCluster, way: &str, round: usize) -> Result<(Gaps, Gaps)> {
     let leader = leader(cluster)?;
     let others: Vec<_> = (1..=3).filter(|number| *number != leader).collect();
@@ -105,7 +107,7 @@ fn one(cluster: &mut TestCluster, way: &str, round: usize) -> Result<(Gaps, Gaps
         "planned stop" => cluster.stop(leader)?,
         _ => cluster.hosts.as_ref().context("no hosts")?.lose(leader)?,
     }
-    // nobody can have noticed before
+    // The clients need time to notice the failure.
     std::thread::sleep(CALM);
     calm(&probes).context("the others are not served")?;
     let gone = probes.look();
@@ -117,7 +119,8 @@ fn one(cluster: &mut TestCluster, way: &str, round: usize) -> Result<(Gaps, Gaps
     Ok((gone, probes.look()))
 }
 
-/// Who leads store 1, as it says itself: what nodes say of each other may be a second old.
+/// Returns the node that reports itself as the leader of store 1. A node's view of other nodes can
+/// be a second old.
 fn leader(cluster: &TestCluster) -> Result<usize> {
     wait(PATIENCE, || {
         let leads =

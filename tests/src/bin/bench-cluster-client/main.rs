@@ -1,5 +1,5 @@
-//! What `tests/tools/bench-cluster` needs of real nodes: a cluster to aim at, gaps when one goes, copies and moves.
-//! Prints one JSON object.
+//! The part of `tests/tools/bench-cluster` that needs real nodes. It provides a cluster for load
+//! tests, and measures failover, replica seeding and mailbox moves. Prints one JSON object.
 
 use std::{
     io::Read,
@@ -23,7 +23,7 @@ mod probe;
 
 use probe::Probes;
 
-/// Longest wait for anything.
+/// The timeout of every wait.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 fn main() -> std::process::ExitCode {
@@ -53,7 +53,8 @@ fn main() -> std::process::ExitCode {
     }
 }
 
-/// Three nodes that stay until standard input ends; says first where they are.
+/// Starts three nodes, prints their ports and process ids, and keeps them running until standard
+/// input ends.
 fn hold(users: &str, password: &str) -> Result<Value> {
     let users: usize = users.parse()?;
     let mut options = ClusterOptions::nodes(3);
@@ -71,7 +72,7 @@ fn hold(users: &str, password: &str) -> Result<Value> {
     Ok(json!({}))
 }
 
-/// Processor time of a process so far.
+/// Returns the CPU time that a process has used.
 fn processor_time(pid: u32) -> Result<Duration> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let (_, rest) = text.rsplit_once(')').context("no stat")?;
@@ -86,7 +87,7 @@ fn resident(pid: u32) -> Result<u64> {
     Ok(line.split_whitespace().nth(1).context("no number")?.parse::<u64>()? / 1024)
 }
 
-/// What a node of three without work needs.
+/// Measures the CPU and memory use of an idle node in a three-node cluster.
 fn idle(seconds: &str) -> Result<Value> {
     let seconds: u64 = seconds.parse()?;
     let cluster = TestCluster::start(3)?;
@@ -101,10 +102,10 @@ fn idle(seconds: &str) -> Result<Value> {
     }))
 }
 
-/// How long a node is stopped, as a virtual machine that is moved or saved.
+/// How long a node is frozen, to simulate the migration or snapshot of a virtual machine.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Leaders of the domain group and of the stores, as a running node says.
+/// Returns the leaders of the domain group and of the stores, as node 1 reports them.
 fn leaders(cluster: &TestCluster) -> Result<Vec<Option<usize>>> {
     let status = cluster.status(1)?;
     let stores = status["stores"].as_array().context("no stores")?.len() as u64;
@@ -118,7 +119,8 @@ fn leaders(cluster: &TestCluster) -> Result<Vec<Option<usize>>> {
     Ok(leaders)
 }
 
-/// Changes of leaders that nobody asked for, with all processors busy, mail coming in, and a node paused every two seconds.
+/// Counts spurious leader changes while all CPUs are busy, mail arrives and the nodes are frozen in
+/// turn.
 fn steady(seconds: &str) -> Result<Value> {
     let time = Duration::from_secs(seconds.parse()?);
     let cluster = TestCluster::start(3)?;
@@ -167,10 +169,11 @@ fn steady(seconds: &str) -> Result<Value> {
     }))
 }
 
-/// Text of one message of the mailbox that is copied and moved.
+/// The body size in bytes of each message in the mailbox that is replicated and moved.
 const MESSAGE: usize = 256 << 10;
 
-/// A mailbox of so many megabytes: how fast a node that joins gets its copy, and how long a move takes.
+/// Fills a mailbox with `megabytes` of mail, and measures how fast it is moved and how fast a
+/// joining node receives its replica.
 fn copies(megabytes: &str) -> Result<Value> {
     let megabytes: usize = megabytes.parse()?;
     let mut cluster = TestCluster::start(3)?;
@@ -197,7 +200,7 @@ fn copies(megabytes: &str) -> Result<Value> {
         Ok(begin.elapsed())
     })?;
 
-    // a third copy of the store at home on node 2 has to go to the new node when node 3 is gone
+    // An additional replica of the store whose home is node 2 can only be placed on the new node.
     cluster.node(1).json(["store", "set-replicas", "2", "4", "--yes"])?;
     let begin = Instant::now();
     let number = cluster.add("main")?;

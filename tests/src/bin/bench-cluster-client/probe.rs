@@ -1,4 +1,4 @@
-//! Clients that ask without a pause, and what they waited.
+//! Probe clients that send requests continuously and record how long they wait.
 
 use std::{
     sync::{
@@ -14,40 +14,40 @@ use posthouse_tests::load::{Endpoint, message};
 
 use crate::PATIENCE;
 
-/// Rest after each answer.
+/// The delay after each response.
 const REST: Duration = Duration::from_millis(2);
-/// A client that waited longer than this was interrupted.
+/// A client that waits longer than this counts as interrupted.
 const SMOOTH: Duration = Duration::from_millis(100);
 
-/// What all clients saw since the last look.
+/// The observations of all clients since the last call of `take_gaps`.
 #[derive(Default)]
 struct Seen {
-    /// When messages were accepted, by anybody.
+    /// The times at which messages of any client were accepted.
     accepted: Vec<Instant>,
-    /// Longest wait of one client.
+    /// The longest wait of any one client.
     longest: Duration,
     clients: Vec<Client>,
 }
 
-/// One client.
 #[derive(Clone, Copy)]
 struct Client {
-    /// When it was answered last.
+    /// The time of the client's last response.
     last: Instant,
-    /// Since when without an interruption; `None`: it was never answered.
+    /// The start of the current period without an interruption, or `None` before the first
+    /// response.
     smooth: Option<Instant>,
 }
 
-/// Longest waits.
+/// The longest interruptions of service.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Gaps {
-    /// Without an accepted message, whoever sent it.
+    /// The longest time in which no client had a message accepted.
     pub(crate) accepted: Duration,
-    /// Of one session.
+    /// The longest wait of a single session.
     pub(crate) session: Duration,
 }
 
-/// Clients at work. Dropped: they end.
+/// The running probe clients. Dropping this value stops them.
 #[derive(Default)]
 pub(crate) struct Probes {
     seen: Arc<Mutex<Seen>>,
@@ -56,7 +56,7 @@ pub(crate) struct Probes {
 }
 
 impl Probes {
-    /// One more client: it delivers to one mailbox, or reads that.
+    /// Starts a client that either delivers to one mailbox or reads it.
     pub(crate) fn add(&mut self, endpoint: Endpoint, reads: bool, tag: String) {
         let (seen, stop) = (self.seen.clone(), self.stop.clone());
         let number = self.threads.len();
@@ -76,12 +76,12 @@ impl Probes {
         }));
     }
 
-    /// Messages that were accepted since the last look.
+    /// Returns the number of messages accepted since the last call of `take_gaps`.
     pub(crate) fn accepted(&self) -> usize {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).accepted.len()
     }
 
-    /// Whether every client has been answered for this long without an interruption.
+    /// Returns whether every client has been served without interruption for `time`.
     pub(crate) fn smooth_for(&self, time: Duration) -> bool {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.clients.iter().all(|client| {
@@ -89,8 +89,9 @@ impl Probes {
         })
     }
 
-    /// The longest waits that ended since the last look, or have not ended yet. The next look begins here: a wait that is
-    /// not over counts there with its whole length.
+    /// Returns the longest waits that ended since the previous call or are still in progress, and
+    /// starts a new measurement period. A wait in progress counts in the next period with its full
+    /// length.
     pub(crate) fn look(&self) -> Gaps {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();

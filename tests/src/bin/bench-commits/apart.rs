@@ -1,5 +1,6 @@
-//! Members of a group in processes of their own, over mutual TLS on loopback. They find keys in a folder, and tell each other
-//! their ports by lines through this process.
+//! Runs the members of a Raft group in separate processes, connected by mutual TLS on loopback. The
+//! members read their keys from a directory, and exchange their ports through the parent process on
+//! standard input and output.
 
 use std::{
     fs,
@@ -16,10 +17,11 @@ use posthouse_cluster::{
     network::Network,
 };
 
-/// First argument of a process that is a member.
+/// The first argument of a member process.
 pub(crate) const MEMBER: &str = "member";
 
-/// Starts the processes of all members but the first, and returns them with the links of that one.
+/// Starts a process for every member but the first. Returns the processes and the first member's
+/// network.
 pub(crate) async fn start(count: u64, folder: &Path) -> (Vec<Child>, Arc<dyn Network>) {
     let now = Environment::real().clock.now();
     let authority = Authority::generate("rate", now).unwrap();
@@ -54,7 +56,7 @@ pub(crate) async fn start(count: u64, folder: &Path) -> (Vec<Child>, Arc<dyn Net
     (members, meet(links, 1, &ports, folder).await)
 }
 
-/// The links of a member that was started by [`start`].
+/// Returns the network of a member that was spawned by [`start`].
 pub(crate) async fn join(id: u64, folder: &Path) -> Arc<dyn Network> {
     let links = open(id, folder).await;
     println!("{}", links.local_addr().port());
@@ -63,7 +65,7 @@ pub(crate) async fn join(id: u64, folder: &Path) -> Arc<dyn Network> {
     meet(links, id, &ports, folder).await
 }
 
-/// Waits until the process that started this one is done with it.
+/// Waits until the parent process closes standard input.
 pub(crate) async fn dismissed() {
     let wait = || stdin().read_line(&mut String::new());
     let _ = tokio::task::spawn_blocking(wait).await;

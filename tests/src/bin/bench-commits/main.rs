@@ -1,9 +1,11 @@
-//! Commits per second and their latency in a group of several nodes, with a SQLite state machine on each: 1, 16 and 256
-//! proposers of 1 KiB on the leader. Then the gaps in which nothing is acknowledged: the leadership handed over, and the
-//! leader lost.
+//! Measures the commit rate and latency of a multi-node Raft group with a SQLite state machine on
+//! each node, using 1, 16 and 256 proposers of 1 KiB commands on the leader. Then measures the gaps
+//! in acknowledgements during a leadership transfer and after the loss of the leader.
 //!
-//! `bench-commits [processes|links|calls] [NODES] [SECONDS] [ROUNDS] [FOLDER]`: each in a process of its own, over mutual TLS on loopback;
-//! or in this process, by the same links or by function calls. Gaps are measured within one process, losing the leader by calls only.
+//! Usage: `bench-commits [processes|links|calls] [NODES] [SECONDS] [ROUNDS]
+//! [FOLDER]`. With `processes`, each node is a separate process and uses mutual TLS on loopback.
+//! With `links` and `calls`, all nodes run in this process and use the same links or function
+//! calls. Gaps are only measured within one process, and the loss of the leader only with `calls`.
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot begin should say so and end")]
 
 use std::{
@@ -30,7 +32,7 @@ use members::{Rows, STEPS, links};
 const PAYLOAD: usize = 1024;
 const PROPOSERS: [usize; 3] = [1, 16, 256];
 
-/// A member; the first one begins the group.
+/// Starts a member. Member 1 bootstraps the group.
 async fn member(id: u64, network: Arc<dyn Network>, folder: &Path) -> (Node, Group) {
     let folder = folder.join(id.to_string());
     fs::create_dir_all(&folder).unwrap();
@@ -43,7 +45,7 @@ async fn member(id: u64, network: Arc<dyn Network>, folder: &Path) -> (Node, Gro
     (node, group)
 }
 
-/// Lets the first member take in the others.
+/// Adds the other members to the first member's group as voters.
 async fn gather(first: &Group, count: u64) {
     for id in 2..=count {
         first.add_learner(NodeId(id)).await.unwrap();
@@ -60,7 +62,7 @@ async fn start(networks: &[Arc<dyn Network>], folder: &Path) -> Vec<(Node, Group
     members
 }
 
-/// The rates with each member in a process of its own.
+/// Measures the commit rates with each member in a separate process.
 async fn apart(nodes: u64, time: Duration, folder: &Path) {
     let (others, network) = apart::start(nodes, folder).await;
     let (node, group) = member(1, network, folder).await;
@@ -116,7 +118,7 @@ async fn leader(members: &[(Node, Group)]) -> usize {
     }
 }
 
-/// The longest time between two acknowledgements at a node that does not lead, around `event`.
+/// Returns the longest time between two acknowledgements at a follower while `event` happens.
 async fn gap(group: &Group, event: impl Future<Output = ()>) -> Duration {
     let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
     let writer = group.clone();
@@ -135,7 +137,7 @@ async fn gap(group: &Group, event: impl Future<Output = ()>) -> Duration {
             {
                 after = Some(Instant::now());
             }
-            // what was on its way at the event counts, too
+            // Writing continues briefly, so that requests in flight during the event are counted.
             if after.is_some_and(|after: Instant| after.elapsed() > Duration::from_millis(300)) {
                 return longest;
             }

@@ -1,4 +1,5 @@
-//! What measurements share: a state machine in SQLite, and links between nodes of one process.
+//! Code that the Raft benchmarks share: a SQLite state machine, and links between the nodes of one
+//! process.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -11,14 +12,14 @@ use posthouse_cluster::{
     sqlite::{Database, Migration},
 };
 
-/// Schema of [`Rows`].
+/// The schema of [`RowMachine`].
 pub(crate) const STEPS: &[Migration] = &[Migration::Changes(
     "CREATE TABLE entry (key INTEGER PRIMARY KEY, data BLOB NOT NULL) STRICT",
 )];
-/// Keys that the commands write to in turn.
+/// The number of keys that the commands cycle through.
 const KEYS: u64 = 10_000;
 
-/// Writes the command into a row, as etcd into a key.
+/// A state machine that writes each command into a row, as etcd writes it into a key.
 pub(crate) struct Rows(pub(crate) Database);
 
 impl StateMachine for Rows {
@@ -56,7 +57,7 @@ impl StateMachine for Rows {
     }
 }
 
-/// Nodes that reach each other by mutual TLS on loopback.
+/// Returns the networks of `count` nodes that are connected by mutual TLS on loopback.
 pub(crate) async fn links(count: u64) -> Vec<Arc<dyn Network>> {
     let env = Environment::real();
     let authority = Authority::generate("rate", env.clock.now()).unwrap();

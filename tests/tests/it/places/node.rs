@@ -1,4 +1,4 @@
-//! A node that uses a place, as an administrator tells it to.
+//! Tests a node that uses remote storage through CLI commands.
 
 use std::fs;
 
@@ -10,8 +10,8 @@ use posthouse_tests::{
 
 use super::server::{SECRET, Server};
 
-/// Moves a mailbox in from files at the place, backs up to it and rehearses. `written` is the place for the command line, with
-/// `{}` for a folder in it.
+/// Imports a mailbox from files on the storage, backs up to it and runs a restore test.
+/// `location_template` is the location in CLI syntax, with `{}` in place of a directory.
 pub(crate) async fn uses(server: &Server, place: &dyn Place, written: &str) {
     let node = TestNode::start().unwrap();
     let (secret, passphrase) = (node.scratch().join("secret"), node.scratch().join("passphrase"));

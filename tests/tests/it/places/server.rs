@@ -1,4 +1,5 @@
-//! Real servers of shares and buckets, each with a small disk, in namespaces that end with the test.
+//! Runs real SMB, NFS and S3 servers, each with a small disk, in namespaces that are removed when
+//! the test ends.
 
 use std::{
     fs,
@@ -11,7 +12,8 @@ use posthouse_remote_storage::{Fault, Location};
 use posthouse_tests::clients::wait_for;
 
 pub(crate) const SECRET: &str = "Gr\u{fc}n-und-blau-7";
-/// Tells a test that it is the one inside, and names its folder.
+/// The environment variable that marks the test process inside the namespaces and names its working
+/// directory.
 const INSIDE: &str = "POSTHOUSE_PLACES_LAB";
 
 pub(crate) fn run(line: &str, folder: &Path) {
@@ -19,7 +21,8 @@ pub(crate) fn run(line: &str, folder: &Path) {
     assert!(status.success(), "{line}");
 }
 
-/// Runs the calling test once more where there is nothing but its own loopback, and there runs `test` with a folder.
+/// Re-executes the calling test in namespaces whose only network is loopback, and runs `test` there
+/// with a working directory.
 pub(crate) fn inside(test: impl AsyncFnOnce(&Path)) {
     if let Some(lab) = std::env::var_os(INSIDE).map(PathBuf::from) {
         run(
@@ -29,7 +32,7 @@ pub(crate) fn inside(test: impl AsyncFnOnce(&Path)) {
         return tokio::runtime::Runtime::new().unwrap().block_on(test(&lab));
     }
     posthouse_tests::netns::possible().unwrap();
-    // here, where there is a way out
+    // The servers are installed here, while the network is still reachable.
     run("tools/need-places >/dev/null", Path::new(env!("CARGO_MANIFEST_DIR")));
     let lab = tempfile::tempdir().unwrap();
     let status = Command::new("setpriv")
@@ -46,7 +49,7 @@ pub(crate) fn inside(test: impl AsyncFnOnce(&Path)) {
 }
 
 pub(crate) struct Server {
-    /// `folder`, `smb`, `nfs` or `s3`.
+    /// One of `folder`, `smb`, `nfs` and `s3`.
     pub(crate) kind: &'static str,
     pub(crate) lab: PathBuf,
     child: Option<Child>,
@@ -54,7 +57,8 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new(kind: &'static str, lab: &Path) -> Self {
-        // the folder is on the node's own disk too, as it is below a mount that has gone
+        // The directory also exists on the underlying disk, as it would beneath a mount that has
+        // disappeared.
         let disk = "mkdir -p disk/mail held; truncate -s 96M image; mkfs.ext4 -q -m 0 -N 8000 image
             mount -o loop image held; chmod 777 held; mount --bind held disk";
         run(disk, lab);
@@ -64,7 +68,7 @@ impl Server {
         Self { kind, lab: lab.to_owned(), child: None }
     }
 
-    /// Starts it, and waits until it answers for this place.
+    /// Starts the server and waits until it responds for this location.
     pub(crate) async fn start(&mut self, location: &Location) {
         if self.kind != "folder" {
             let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("lab/place-server");
@@ -85,11 +89,12 @@ impl Server {
         }
     }
 
-    /// As by a crash.
+    /// Stops the server abruptly, as a crash would.
     pub(crate) async fn stop(&mut self) {
         let Some(mut child) = self.child.take() else { return run("umount disk", &self.lab) };
         let first = fs::read_to_string(format!("/proc/{0}/task/{0}/children", child.id())).unwrap();
-        // the first process of a namespace takes all others along before it is waited for
+        // Killing the init process of a PID namespace kills all its other processes before the wait
+        // returns.
         run(&format!("kill -KILL {first}"), &self.lab);
         child.wait().unwrap();
         assert!(

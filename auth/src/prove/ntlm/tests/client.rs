@@ -1,4 +1,4 @@
-//! A client that does what it is told, right or wrong.
+//! A configurable NTLM client that can produce valid and invalid messages.
 
 use rc4::StreamCipher;
 
@@ -13,17 +13,17 @@ use crate::prove::ntlm::{
 /// Whether and how a MIC is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mic {
-    /// Announced and right.
+    /// The MIC is announced and correct.
     Right,
-    /// Announced, and zeros in its place.
+    /// The MIC is announced and all zeros.
     Zero,
-    /// Announced, and no room for it.
+    /// The MIC is announced, but the message has no room for it.
     Missing,
-    /// Neither announced nor sent, as old clients do.
+    /// The MIC is neither announced nor sent, as with old clients.
     Silent,
 }
 
-/// What to do.
+/// The behaviour of the test client.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     pub(crate) user: String,
@@ -33,19 +33,19 @@ pub(crate) struct Client {
     /// MsvAvChannelBindings.
     pub(crate) binding: Option<[u8; 16]>,
     pub(crate) mic: Mic,
-    /// FILETIME to send.
+    /// The FILETIME to send.
     pub(crate) time: Option<u64>,
     pub(crate) negotiate: Vec<u8>,
 }
 
-/// An AUTHENTICATE, and the key that it leads to.
+/// An AUTHENTICATE message and the resulting session key.
 pub(crate) struct Made {
     pub(crate) message: Vec<u8>,
     pub(crate) key: Key,
     pub(crate) flags: Flags,
 }
 
-/// Parts of a CHALLENGE.
+/// The fields of a CHALLENGE.
 pub(crate) struct Seen {
     pub(crate) challenge: [u8; 8],
     pub(crate) flags: Flags,
@@ -64,7 +64,7 @@ pub(crate) fn read(challenge: &[u8]) -> Seen {
 }
 
 impl Client {
-    /// One that does everything right.
+    /// Creates a client that behaves correctly.
     pub(crate) fn new(user: &str, domain: &str, password: &str) -> Self {
         let flags = Flags(0xe208_8297);
         let mut negotiate = SIGNATURE.to_vec();
@@ -83,7 +83,7 @@ impl Client {
         }
     }
 
-    /// The NTLMv2 response to a challenge, and its session base key.
+    /// Returns the NTLMv2 response to a challenge, and its session base key.
     pub(crate) fn response(&self, seen: &Seen) -> (Vec<u8>, Key) {
         let announced = if self.mic == Mic::Silent { 0u32 } else { 2 };
         let announced = announced.to_le_bytes();
@@ -95,7 +95,7 @@ impl Client {
             pairs.push((10, binding));
         }
         let info = extended(&seen.info, &pairs);
-        // The server's own time is the last of its pairs, before the end.
+        // The server's timestamp is its last pair before the terminator.
         let end = seen.info.len() - 4;
         let time = self.time.map_or(seen.info[end - 8..end].to_vec(), |t| t.to_le_bytes().to_vec());
         let temp =
@@ -108,13 +108,13 @@ impl Client {
         ([proof.to_vec(), temp].concat(), base)
     }
 
-    /// The answer to a CHALLENGE.
+    /// Builds the AUTHENTICATE for a CHALLENGE.
     pub(crate) fn authenticate(&self, challenge: &[u8]) -> Made {
         let (response, base) = self.response(&read(challenge));
         self.with_response(challenge, &[0; 24], &response, &base)
     }
 
-    /// The answer with these responses.
+    /// Builds an AUTHENTICATE with the given LM and NT responses.
     pub(crate) fn with_response(&self, challenge: &[u8], lm: &[u8], nt: &[u8], base: &Key) -> Made {
         let flags = Flags(self.flags.0 & read(challenge).flags.0);
         let exported = Key::new([0x55; 16]);

@@ -1,4 +1,5 @@
-//! Whole exchanges with a local user whose hash is kept: right ones, and all kinds of wrong ones (attacks A24 and A25).
+//! Complete NTLM exchanges, both valid and forged, for a local user with a stored NT hash (attacks
+//! A24 and A25).
 
 use std::{
     net::IpAddr,
@@ -42,7 +43,8 @@ fn under_tls(service: Service) -> Origin {
     Origin::new(service, IpAddr::from([192, 0, 2, 1])).under_tls(facts)
 }
 
-/// An authenticator that takes NTLM of a network, and knows `anna` with a hash and `ben` without.
+/// Returns an authenticator that accepts NTLM from one network. `anna` has an NT hash and `ben`
+/// does not.
 async fn site() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
     let fake = Fake::new();
     fake.set(key::NTLM_LOCAL_HASHES, 1);
@@ -67,7 +69,7 @@ pub(super) fn anna() -> Client {
     Client { binding, ..Client::new("anna", "", PASSWORD) }
 }
 
-/// Goes through an exchange; `answer` makes the AUTHENTICATE.
+/// Runs an exchange. `answer` builds the AUTHENTICATE.
 async fn exchange(
     auth: &Authenticator,
     origin: Origin,
@@ -85,7 +87,7 @@ async fn exchange(
         Step::Failed(reason) => Err(reason),
         Step::Challenge(_) => panic!("a second challenge"),
     };
-    // Over is over, whatever came of it.
+    // A finished exchange rejects further messages, whatever its result was.
     assert!(matches!(exchange.step(&client.negotiate).await, Step::Failed(_)));
     result
 }
@@ -107,7 +109,7 @@ async fn a_local_user_signs_on_with_the_right_password_in_all_ways_that_clients_
     ] {
         assert_eq!(sign_on(&auth, &client).await.as_deref(), Ok("anna"), "{what}");
     }
-    // A client that knows no Unicode, as curl does.
+    // This client does not support Unicode, like curl.
     let mut plain = Client { flags: without(Flags::UNICODE), mic: Mic::Silent, ..anna() };
     plain.negotiate[12..16].copy_from_slice(&0x0008_8206u32.to_le_bytes());
     assert_eq!(sign_on(&auth, &plain).await.as_deref(), Ok("anna"));
@@ -137,7 +139,7 @@ async fn ntlm_is_offered_under_tls_to_the_networks_of_the_setting_only() {
     assert_eq!(refused, Reason::NotAvailable("NTLM".into()));
 }
 
-/// One line per forgery of the messages themselves: what, and the reason's label.
+/// Each case names a forgery and the expected error label.
 #[tokio::test]
 async fn forged_messages_are_refused() {
     let (_fake, auth, _folder) = site().await;
@@ -182,7 +184,7 @@ async fn forged_messages_are_refused() {
         let refused = exchange(&auth, imap(), &anna(), made).await.unwrap_err();
         assert_eq!(refused.label(), label, "{what}: {refused}");
     }
-    // The proof alone is replaced: zeros instead of it, and a MIC of a key that the forger chose himself.
+    // Only the proof is replaced with zeros, and the MIC uses a key that the forger chose.
     for mic in [Mic::Right, Mic::Silent] {
         let forger = Client { mic, ..anna() };
         let zero_proof = |challenge: &[u8]| {
@@ -195,7 +197,7 @@ async fn forged_messages_are_refused() {
     }
 }
 
-/// What somebody in the middle can do with a right answer.
+/// Covers the ways in which a man in the middle can modify a valid response.
 #[tokio::test]
 async fn an_altered_or_replayed_answer_is_refused() {
     let (_fake, auth, _folder) = site().await;
@@ -207,10 +209,11 @@ async fn an_altered_or_replayed_answer_is_refused() {
     };
     exchange(&auth, imap(), &anna(), capture).await.unwrap();
     let replayed = exchange(&auth, imap(), &anna(), |_| captured.clone()).await.unwrap_err();
-    // By the time in the challenge, or, within the same millisecond, by the proof.
+    // The timestamp in the challenge detects the replay. Within the same millisecond, the proof
+    // does.
     assert!(["ntlm_altered", "wrong_password"].contains(&replayed.label()), "{replayed}");
 
-    // The announcement of the MIC is cut out of the target information, and the MIC with it.
+    // The MIC flag is removed from the target information, together with the MIC.
     let dropped = |challenge: &[u8]| {
         let (response, base) = anna().response(&read(challenge));
         let at = response.windows(8).position(|w| w == b"\x06\0\x04\0\x02\0\0\0").unwrap();
@@ -220,7 +223,7 @@ async fn an_altered_or_replayed_answer_is_refused() {
             .message
     };
     assert_eq!(exchange(&auth, imap(), &anna(), dropped).await, Err(Reason::WrongPassword));
-    // Or the flag is cleared and everything else stays.
+    // The MIC flag is cleared and everything else is unchanged.
     let cleared = |challenge: &[u8]| {
         let (mut response, base) = anna().response(&read(challenge));
         let at = response.windows(8).position(|w| w == b"\x06\0\x04\0\x02\0\0\0").unwrap();
@@ -228,7 +231,7 @@ async fn an_altered_or_replayed_answer_is_refused() {
         anna().with_response(challenge, &[0; 24], &response, &base).message
     };
     assert_eq!(exchange(&auth, imap(), &anna(), cleared).await, Err(Reason::WrongPassword));
-    // Or the binding of the attacker's own channel is replaced by that of ours.
+    // The binding of the attacker's channel is replaced with that of the server's.
     let rebound = |challenge: &[u8]| {
         let victim = Client { binding: Some([9; 16]), ..anna() };
         let (mut response, base) = victim.response(&read(challenge));
@@ -237,7 +240,7 @@ async fn an_altered_or_replayed_answer_is_refused() {
         victim.with_response(challenge, &[0; 24], &response, &base).message
     };
     assert_eq!(exchange(&auth, imap(), &anna(), rebound).await, Err(Reason::WrongPassword));
-    // Flags are lowered after the client has signed them.
+    // The flags are downgraded after the client has signed them.
     let lowered = |challenge: &[u8]| {
         let mut message = anna().authenticate(challenge).message;
         let flags = u32::from_le_bytes(message[60..64].try_into().unwrap());
@@ -247,7 +250,7 @@ async fn an_altered_or_replayed_answer_is_refused() {
     };
     let refused = exchange(&auth, imap(), &anna(), lowered).await.unwrap_err();
     assert_eq!(refused.label(), "ntlm_altered");
-    // Flags that were not offered.
+    // The client sets flags that were not offered.
     let raised = |challenge: &[u8]| {
         let mut message = anna().authenticate(challenge).message;
         message[60] |= 0;
@@ -256,7 +259,7 @@ async fn an_altered_or_replayed_answer_is_refused() {
         message
     };
     assert_eq!(exchange(&auth, imap(), &anna(), raised).await.unwrap_err().label(), "malformed");
-    // Any single bit of the whole message: never somebody else, and refused unless it says nothing.
+    // A truncated message is rejected.
     let whole = {
         let mut exchange = auth.start("NTLM", imap()).unwrap();
         let Step::Challenge(challenge) = exchange.step(&anna().negotiate).await else { panic!() };
@@ -304,7 +307,8 @@ async fn wrong_passwords_lock_the_account_out_and_each_counts_once() {
     assert_eq!(sign_on(&auth, &anna()).await.unwrap_err().label(), "locked_out");
 }
 
-/// Alice of a directory, and how often its controller was asked; it knows one password, `right`.
+/// Adds the mapped user `alice` and a mock domain controller that accepts the password `right`.
+/// Also returns the controller's request counter.
 pub(super) async fn directory() -> (Arc<Fake>, Authenticator, tempfile::TempDir, Arc<AtomicUsize>) {
     let (fake, auth, folder) = site().await;
     fake.set(key::LOCKOUT_ACCOUNT, u64::MAX);
@@ -357,7 +361,7 @@ async fn a_controller_is_not_asked_so_often_that_it_locks_the_account() {
     };
     assert_eq!(sign_on(&auth, &client("right")).await.as_deref(), Ok("alice"));
     assert_eq!(sign_on(&auth, &client("wrong")).await, Err(Reason::WrongPassword));
-    // one that is right gives the places back
+    // A successful login releases the slots.
     assert_eq!(sign_on(&auth, &client("right")).await.as_deref(), Ok("alice"));
     let limit = fake.integer(key::UPSTREAM_FAILURES) as usize;
     let guess = async |address: [u8; 4]| {
@@ -371,12 +375,13 @@ async fn a_controller_is_not_asked_so_often_that_it_locks_the_account() {
         }
         asked.load(Ordering::SeqCst) - before
     };
-    // a stranger's guesses do not keep out who was right from elsewhere, again and again
+    // An attacker's guesses never lock out a user who has logged in successfully from another
+    // address.
     for _ in 0..2 {
         assert_eq!(guess([192, 0, 2, 99]).await, limit);
         assert_eq!(sign_on(&auth, &client("right")).await.as_deref(), Ok("alice"));
     }
-    // behind the same address one more is passed on, and no other
+    // From the user's own address, exactly one extra attempt is forwarded.
     assert_eq!(guess([192, 0, 2, 1]).await, limit + 1);
     assert_eq!(sign_on(&auth, &client("right")).await.unwrap_err().label(), "locked_out");
 }
@@ -424,7 +429,7 @@ async fn a_hash_goes_when_the_setting_is_off_and_the_password_is_set() {
     assert_eq!(documents(), 0);
 }
 
-/// NTLM within SPNEGO: who signs the list of mechanisms, who must, and who does it wrongly.
+/// Covers NTLM within SPNEGO with an optional, required and invalid mechListMIC.
 #[tokio::test]
 async fn spnego_signs_its_list_of_mechanisms() {
     let (_fake, auth, _folder) = site().await;

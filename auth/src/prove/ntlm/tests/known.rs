@@ -1,4 +1,4 @@
-//! The example of MS-NLMP §4.2.4: user `User` of domain `Domain` with the password `Password`.
+//! The test vectors of MS-NLMP §4.2.4: user `User` in domain `Domain` with the password `Password`.
 
 use rc4::StreamCipher;
 
@@ -82,7 +82,8 @@ fn signing_and_sealing_keys_are_those_of_the_specification() {
         &magic("session key to client-to-server sealing key magic constant"),
     ]);
     assert_eq!(sealing.to_vec(), hex("59f600973cc4960a25480a7c196e4c58"));
-    // GSS_WrapEx of the specification seals the text first; the checksum gets what follows in the key stream.
+    // The specification's GSS_WrapEx seals the text first, so the checksum is encrypted with the
+    // subsequent key stream.
     let mut text = utf16("Plaintext");
     let plain = text.clone();
     let mut stream = crypto::rc4(&sealing);
@@ -118,7 +119,8 @@ fn a_challenge_is_laid_out_as_in_the_specification() {
 
 #[test]
 fn channel_bindings_are_hashed_as_gss_api_lays_them_out() {
-    // Addresses of type 0 and length 0 on both sides, then length and data.
+    // Both addresses have type 0 and length 0. They are followed by the length and the application
+    // data.
     let mut bindings = vec![0; 16];
     bindings.extend(53u32.to_le_bytes());
     bindings.extend(b"tls-server-end-point:");

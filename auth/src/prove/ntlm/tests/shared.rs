@@ -1,4 +1,4 @@
-//! One node asks the controllers for all.
+//! Tests of forwarding NTLM logons to the node that holds the secure channel.
 
 use std::{
     sync::{Arc, atomic::Ordering::SeqCst},
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{Authenticator, ChannelHolder, Reason};
 
-/// Leads to another node, or fails.
+/// A forwarder that calls another authenticator or fails with a configured error.
 struct Way {
     to: Authenticator,
     fails: Mutex<Option<LinkError>>,
@@ -53,7 +53,7 @@ async fn a_controller_is_asked_once_whichever_node_asks_it() {
         (None, "wrong", Some("wrong_password"), (0, 1)),
         (Some(LinkError::Unreachable(NodeId(2), gone())), "right", None, (1, 0)),
         (Some(LinkError::Refused(NodeId(2), gone())), "right", None, (1, 0)),
-        // a controller may have counted it
+        // A controller may already have counted the attempt, so it is not retried.
         (Some(LinkError::Lost(NodeId(2), gone())), "right", Some("directory_down"), (0, 0)),
     ] {
         *way.fails.lock() = fails.clone();
@@ -63,7 +63,7 @@ async fn a_controller_is_asked_once_whichever_node_asks_it() {
         let after = [&asked_here, &asked_there].map(|asked| asked.load(SeqCst));
         assert_eq!((after[0] - before[0], after[1] - before[1]), counts, "{fails:?}");
     }
-    // one that reaches no controller leaves it to who asks
+    // If the remote node reaches no controller, the requesting node tries by itself.
     *way.fails.lock() = None;
     let away = |_: &Logon| Err(Failure::NotAsked("no controller answers".to_owned()));
     *there.inner.domain.pretended.write() = Some(Arc::new(away));

@@ -1,4 +1,4 @@
-//! What must hold at every instant, whoever looks.
+//! The invariants that must hold at every instant.
 
 use std::{
     collections::BTreeMap,
@@ -18,10 +18,11 @@ use crate::{
     sim::Exchange,
 };
 
-/// Term and node: openraft's term in full. Several may have the same number, none is twice.
+/// The term and node, which together form openraft's leader id. Several leaders may share a term
+/// number, but each pair is unique.
 pub(super) type Leader = (u64, u64);
 
-/// Violations shown; more say nothing new.
+/// The maximum number of violations that are recorded. Further ones add no information.
 const SHOWN: usize = 5;
 
 fn hash(value: impl Hash) -> u64 {
@@ -30,27 +31,27 @@ fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// An entry as one log has it: its content, and the entry before it.
+/// An entry as seen in one log: the hash of its content, and the leader of its predecessor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     content: u64,
     before: Option<Leader>,
 }
 
-/// What a node has told others, and must know after any crash.
+/// What a node has acknowledged to its peers, and must still know after any crash.
 #[derive(Clone, Copy, Debug, Default)]
 struct Promise {
-    /// Greatest vote that it gave: term, node, committed.
+    /// The greatest vote that the node granted: term, node and committed flag.
     vote: (u64, u64, bool),
-    /// Up to which index it has the log of the leader with `vote`.
+    /// A leader's vote, and the last index that the node acknowledged to that leader.
     log: Option<((u64, u64, bool), u64)>,
 }
 
 #[derive(Default)]
 struct State {
-    /// Content of each applied entry.
+    /// The hash of each applied entry.
     agreed: BTreeMap<u64, u64>,
-    /// What had taken effect up to an entry.
+    /// The hash of the effects up to each entry.
     effects: BTreeMap<u64, u64>,
     entries: BTreeMap<(u64, Leader), Entry>,
     leaders: BTreeMap<Leader, NodeId>,
@@ -60,7 +61,7 @@ struct State {
     elections: u64,
 }
 
-/// The checks of one run. Cheap to clone.
+/// The invariant checker of one run. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Checks(Arc<Mutex<State>>);
 
@@ -73,7 +74,7 @@ impl State {
 }
 
 impl Checks {
-    /// What does not hold.
+    /// Returns the violations found so far.
     pub(super) fn violations(&self) -> Vec<String> {
         self.0.lock().violations.clone()
     }
@@ -82,13 +83,13 @@ impl Checks {
         self.0.lock().violated(what);
     }
 
-    /// Leaders and installed snapshots so far.
+    /// Returns the numbers of elections and installed snapshots so far.
     pub(super) fn counts(&self) -> (u64, u64) {
         let state = self.0.lock();
         (state.elections, state.installed)
     }
 
-    /// State machine safety: what one replica applied at an index all others apply there.
+    /// Checks state machine safety: all replicas apply the same command at each index.
     pub(super) fn applied(&self, node: NodeId, index: u64, content: &[u8]) {
         let content = hash(content);
         let mut state = self.0.lock();
@@ -97,7 +98,7 @@ impl Checks {
         }
     }
 
-    /// And it has the same effect.
+    /// Checks that all replicas have the same effects after each index.
     pub(super) fn effects(&self, node: NodeId, index: u64, effects: &[u64]) {
         let effects = hash(effects);
         let mut state = self.0.lock();
@@ -110,7 +111,8 @@ impl Checks {
         self.0.lock().installed += 1;
     }
 
-    /// Log matching: entries with the same index and leader are the same, and so is all before them.
+    /// Checks log matching: entries with the same index and leader are identical, as are all their
+    /// predecessors.
     pub(super) fn log(&self, node: NodeId, group: &Group, back: u64) {
         let engine = &group.inner.engine;
         let id = group.inner.spec.id;
@@ -127,7 +129,7 @@ impl Checks {
                 (log_id.leader_id.term, log_id.leader_id.node_id)
             };
             let entry = Entry { content: hash(&bytes[..]), before };
-            // the first one that is read says nothing of the one before it
+            // The predecessor of the first entry read is unknown.
             let there = known.entries.entry((index, leader)).or_insert(entry);
             let differs = there.content != entry.content
                 || (there.before.is_some() && before.is_some() && there.before != before);
@@ -139,7 +141,7 @@ impl Checks {
         }
     }
 
-    /// Leader completeness: a leader later than all before has everything that was applied anywhere.
+    /// Checks leader completeness: the newest leader has every entry that was applied on any node.
     pub(super) fn leads(&self, node: NodeId, leader: Leader, group: &Group) {
         let mut known = self.0.lock();
         if let Some(other) = known.leaders.insert(leader, node) {
@@ -157,7 +159,7 @@ impl Checks {
         }
     }
 
-    /// Remembers what a node promises with an answer that leaves it.
+    /// Records what a node acknowledges in an outgoing response.
     pub(super) fn answered(&self, exchange: &Exchange<'_>) {
         if exchange.service != Service::RAFT {
             return;
@@ -195,7 +197,7 @@ impl Checks {
         }
     }
 
-    /// A node that starts again must know what it promised.
+    /// Checks that a restarted node still has everything that it acknowledged.
     pub(super) fn started(&self, node: NodeId, engine: &dyn crate::log::LogEngine, id: GroupId) {
         let there = engine.state(id);
         let vote = there.vote.as_ref().and_then(|bytes| codec::decode_vote(bytes).ok());

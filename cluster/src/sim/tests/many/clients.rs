@@ -1,4 +1,4 @@
-//! Clients that write and read, and remember what they saw.
+//! Simulated clients that write and read, and record their histories.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -19,25 +19,25 @@ use crate::{
 };
 
 const KEYS: u8 = 3;
-/// How long a client waits for a node before it goes to another one.
+/// How long a client waits for a node before it tries another.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// How long it tries a write before it gives up.
+/// How long a client retries a write.
 const GIVE_UP: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ask {
     Write(Write),
-    /// After a barrier, anywhere.
+    /// A read after a read barrier, on any node.
     Read(u8),
-    /// Without one, where somebody leads.
+    /// A read without a barrier, on the leader.
     LeaderRead(u8),
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Reply {
-    /// When, and what was read.
+    /// The return time and the value read.
     Done(u64, Option<u64>),
-    /// It may have taken effect, or not.
+    /// The request may or may not have taken effect.
     Failed,
 }
 
@@ -58,14 +58,14 @@ struct Client {
     flight: Option<Flight>,
 }
 
-/// All clients, and what they know.
+/// All clients and their observations.
 #[derive(Default)]
 pub(super) struct Clients {
     clients: Vec<Client>,
     pub history: History<u8, u64>,
     pub deliveries: Deliveries<u64>,
     pub done: BTreeMap<&'static str, u64>,
-    /// When something was acknowledged last, and the longest time without.
+    /// The time of the last acknowledgement, followed by the longest interval without one.
     last: Duration,
     pub gap: Duration,
     serial: u64,
@@ -112,7 +112,7 @@ impl Client {
     }
 }
 
-/// Sends a flight to the client's node, if that runs.
+/// Sends a request to the client's node, if that node is running.
 fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
     let Some((life, running)) = cluster.running(node) else { return };
     let Some(disk) = cluster.world.disk(node) else { return };
@@ -123,7 +123,7 @@ fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
         (flight.reply.clone(), cluster.world.sequence().clone(), flight.ask);
     cluster.world.spawn(node, async move {
         let outcome = perform(ask, running).await;
-        // when the power went meanwhile, nobody hears this
+        // If the power has failed in the meantime, the client never receives the response.
         if !disk.is_off() {
             *reply.lock() = Some(match outcome {
                 Ok(value) => Reply::Done(sequence.next(), value),
@@ -145,7 +145,7 @@ impl Clients {
         Self { clients: (0..count).map(client).collect(), ..Self::default() }
     }
 
-    /// A millisecond. Nothing new begins when `end`.
+    /// Advances by one millisecond. No new requests start if `end` is set.
     pub(super) fn step(&mut self, cluster: &Cluster, end: bool) {
         let mut clients = std::mem::take(&mut self.clients);
         for client in &mut clients {
@@ -154,7 +154,7 @@ impl Clients {
         self.clients = clients;
     }
 
-    /// Whether nobody waits for anything.
+    /// Returns whether no request is in flight.
     pub(super) fn idle(&self) -> bool {
         self.clients.iter().all(|client| client.flight.is_none())
     }
@@ -180,7 +180,7 @@ impl Clients {
                 self.finish(client.id, &flight, Some((at, value)), now);
                 client.next = now + ms(client.random.random_range(1..60));
             }
-            // a leader read is refused at once where nobody leads
+            // A node that is not the leader refuses a leader read immediately.
             Some(Reply::Failed) if matches!(flight.ask, Ask::LeaderRead(_)) => {
                 client.node = nodes[client.random.random_range(0..nodes.len())];
                 client.next = now + ms(client.random.random_range(1..20));

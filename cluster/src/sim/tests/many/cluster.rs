@@ -1,4 +1,4 @@
-//! Some nodes with one group of registers, started, crashed and started again.
+//! A simulated cluster with one group of registers, whose nodes are started, crashed and restarted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,18 +21,19 @@ use crate::{
 };
 
 pub(super) const GROUP: GroupId = GroupId(1);
-/// Small segments and a small memory, so that a short run fills several and reads files.
+/// The segments and the cache are small, so that a short run fills several segments and reads from
+/// files.
 pub(super) const LOG: LogOptions = LogOptions { segment: 16384, min_free: 32768, cache: 4096 };
-/// How often somebody looks after nodes that failed, and after the members.
+/// How often failed nodes are restarted and the membership is reconciled.
 const CARE: u64 = 100;
-/// How often logs are compared.
+/// How often the logs are compared.
 const COMPARE: u64 = 20;
 
 pub(super) fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// What runs on a node.
+/// The components of a running node.
 #[derive(Clone)]
 pub(super) struct Running {
     pub node: Node,
@@ -40,22 +41,21 @@ pub(super) struct Running {
     pub view: Arc<Mutex<View>>,
 }
 
-/// What became of a start.
+/// The result of starting a node.
 #[derive(Default)]
 pub(super) struct Started {
     running: Option<Running>,
     failed: Option<String>,
 }
 
-/// One node through its lives.
+/// One node across its restarts.
 struct Member {
     life: u64,
     started: Arc<Mutex<Started>>,
-    /// When it is started again, if it is down.
+    /// The time at which the node is restarted, if it is down.
     due: Option<Duration>,
 }
 
-/// The members that somebody wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub voters: BTreeSet<NodeId>,
@@ -67,7 +67,7 @@ pub(super) struct Cluster {
     pub checks: Checks,
     pub random: ChaCha12Rng,
     pub wanted: Wanted,
-    /// What was done to the nodes, by kind.
+    /// The number of injected faults, by kind.
     pub counts: BTreeMap<&'static str, u64>,
     members: BTreeMap<NodeId, Member>,
     caring: Arc<Mutex<bool>>,
@@ -86,7 +86,8 @@ async fn start(boot: Boot, id: NodeId, disk: SimDisk, checks: Checks) -> Result<
     Ok(Running { node, group, view })
 }
 
-/// Brings the members one step nearer to what is wanted. Failing is no harm: somebody tries again.
+/// Moves the membership towards the desired one. Errors are ignored, because the supervisor
+/// retries.
 async fn change(group: Group, wanted: Wanted) {
     let members = group.members();
     let all = wanted.voters.iter().chain(&wanted.learners);
@@ -106,7 +107,7 @@ async fn change(group: Group, wanted: Wanted) {
 }
 
 impl Cluster {
-    /// `size` nodes that are off; the first one founds the group, all become voters.
+    /// Creates `size` stopped nodes. The first bootstraps the group, and all become voters.
     pub(super) fn new(seed: u64, size: u64) -> Self {
         let scratch = tempfile::tempdir().unwrap();
         let mut random = ChaCha12Rng::seed_from_u64(seed);
@@ -146,7 +147,7 @@ impl Cluster {
         nodes[self.random.random_range(0..nodes.len())]
     }
 
-    /// What runs on a node, and which life of it that is.
+    /// Returns a running node and its incarnation number.
     pub(super) fn running(&self, node: NodeId) -> Option<(u64, Running)> {
         let member = &self.members[&node];
         member.started.lock().running.clone().map(|running| (member.life, running))
@@ -156,18 +157,18 @@ impl Cluster {
         self.members[&node].life
     }
 
-    /// A node that takes itself for the leader.
+    /// Returns a node that considers itself the leader.
     pub(super) fn leader(&self) -> Option<(NodeId, Running)> {
         let leads = |running: &Running| running.group.inner.raft().is_leader();
         let running =
             self.nodes().into_iter().filter_map(|node| Some((node, self.running(node)?.1)));
-        // an old leader may not know yet: the last one counts
+        // A deposed leader may not know it yet, so the highest term wins.
         running
             .filter(|(_, running)| leads(running))
             .max_by_key(|(_, running)| running.group.status().term)
     }
 
-    /// Ends a node's process; it is started again after `pause`.
+    /// Crashes a node's process, and schedules its restart after `downtime`.
     pub(super) fn crash(&mut self, node: NodeId, how: Crash, pause: Duration) {
         let due = Some(self.world.now() + pause);
         let Some(member) = self.members.get_mut(&node) else { return };
@@ -178,7 +179,7 @@ impl Cluster {
         old.lock().running = None;
     }
 
-    /// Stops a node in order, then starts it again.
+    /// Shuts a node down cleanly, then restarts it.
     pub(super) fn restart(&mut self, node: NodeId) {
         let Some((_, running)) = self.running(node) else { return };
         let started = self.members[&node].started.clone();
@@ -205,7 +206,7 @@ impl Cluster {
         });
     }
 
-    /// A millisecond.
+    /// Advances by one millisecond.
     pub(super) fn step(&mut self) {
         for node in self.world.step() {
             self.count("power cut at a disk operation");
@@ -224,7 +225,7 @@ impl Cluster {
         }
     }
 
-    /// Checks what can be seen from outside.
+    /// Checks the externally observable invariants.
     fn look(&mut self) {
         let compare = (self.world.now().as_millis() as u64).is_multiple_of(COMPARE);
         for node in self.nodes() {
@@ -245,7 +246,7 @@ impl Cluster {
         }
     }
 
-    /// What an administrator (or systemd) does.
+    /// Restarts failed nodes and reconciles the membership, as an administrator or systemd would.
     fn care(&mut self) {
         for node in self.nodes() {
             let (failed, running) = {
@@ -274,7 +275,8 @@ impl Cluster {
         }
     }
 
-    /// Why the replicas are not all the same and complete, if they are not.
+    /// Describes a difference between the replicas, or returns `None` if all are complete and
+    /// identical.
     pub(super) fn differs(&self) -> Option<String> {
         let mut first: Option<(NodeId, u64, Vec<u64>)> = None;
         for node in self.nodes() {
@@ -301,13 +303,13 @@ impl Cluster {
         None
     }
 
-    /// What took effect, on each node.
+    /// Returns the writes that have taken effect on each node.
     pub(super) fn effects(&self) -> Vec<Vec<u64>> {
         let running = self.nodes().into_iter().filter_map(|node| self.running(node));
         running.map(|(_, running)| running.view.lock().effects.clone()).collect()
     }
 
-    /// For the reader of a failure: how everybody is doing.
+    /// Describes the state of all nodes, for a failure message.
     pub(super) fn describe(&self) -> String {
         let mut text = String::new();
         for node in self.nodes() {
@@ -331,7 +333,7 @@ impl Cluster {
     }
 }
 
-/// Says that nobody changes the members any more, also when the node dies.
+/// Clears the reconciliation flag on drop, even if the node crashes.
 struct Caring(Arc<Mutex<bool>>);
 
 impl Drop for Caring {

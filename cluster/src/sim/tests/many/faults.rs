@@ -1,4 +1,4 @@
-//! What goes wrong in a run: kinds, and for how long.
+//! The faults that are injected during a run, and their durations.
 
 use std::{io::ErrorKind, path::Path, time::Duration};
 
@@ -11,7 +11,6 @@ use crate::{
     sim::{Crash, Link},
 };
 
-/// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Kill,
@@ -39,7 +38,7 @@ pub(super) enum Kind {
     Restart,
 }
 
-/// All kinds, with their names in the report.
+/// All fault kinds, with their names in the report.
 pub(super) const KINDS: [(Kind, &str); 23] = [
     (Kind::Kill, "process killed"),
     (Kind::PowerCut, "power cut"),
@@ -66,7 +65,7 @@ pub(super) const KINDS: [(Kind, &str); 23] = [
     (Kind::Restart, "restart in order"),
 ];
 
-/// What ends a fault.
+/// A scheduled action, which usually ends a fault.
 enum Heal {
     Open(NodeId, NodeId),
     Clog(NodeId, NodeId),
@@ -77,7 +76,7 @@ enum Heal {
     Clock(NodeId),
 }
 
-/// The faults of one run.
+/// Injects the faults of one run.
 pub(super) struct Faults {
     kinds: Vec<(Kind, &'static str)>,
     every: (u64, u64),
@@ -90,12 +89,12 @@ fn usual() -> Link {
 }
 
 impl Faults {
-    /// A choice of kinds, and of how often they strike.
+    /// Chooses random fault kinds and a random frequency.
     pub(super) fn new(cluster: &mut Cluster) -> Self {
         cluster.world.wires().set_usual(usual());
         let random = &mut cluster.random;
         let mut kinds = KINDS.to_vec();
-        // some runs have a bit of everything, others much of a few
+        // Some runs use all kinds, and others concentrate on a few.
         if random.random_bool(0.7) {
             kinds.shuffle(random);
             kinds.truncate(random.random_range(2..10));
@@ -104,14 +103,14 @@ impl Faults {
         Self { kinds, every: (20, longest), next: ms(1500), healing: Vec::new() }
     }
 
-    /// These kinds only.
+    /// Injects only the given kinds.
     pub(super) fn of(cluster: &mut Cluster, kinds: &[Kind], every: (u64, u64)) -> Self {
         cluster.world.wires().set_usual(usual());
         let kinds = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).copied().collect();
         Self { kinds, every, next: ms(1500), healing: Vec::new() }
     }
 
-    /// A millisecond.
+    /// Advances by one millisecond.
     pub(super) fn step(&mut self, cluster: &mut Cluster) {
         let now = cluster.world.now();
         let (due, rest) =
@@ -130,7 +129,7 @@ impl Faults {
         }
     }
 
-    /// Ends all faults, and wants all nodes as voters again.
+    /// Ends all faults, and makes all nodes desired voters again.
     pub(super) fn end(&mut self, cluster: &mut Cluster) {
         self.kinds.clear();
         self.healing.clear();
@@ -147,7 +146,7 @@ impl Faults {
         }
     }
 
-    /// Some time from now, mostly short.
+    /// Returns a random time in the future, usually soon.
     fn later(&self, cluster: &mut Cluster) -> Duration {
         let longest = [200, 800, 3000, 8000][cluster.random.random_range(0..4)];
         cluster.world.now() + ms(cluster.random.random_range(20..longest))
@@ -209,7 +208,7 @@ impl Faults {
             }
             Kind::Drift => {
                 let node = cluster.any_node();
-                // two clocks run apart by a tenth at most
+                // Two clocks drift apart by at most 10%.
                 let rate = cluster.random.random_range(0.955..1.045);
                 cluster.world.set_rate(node, rate);
                 let end = self.later(cluster);
@@ -221,7 +220,7 @@ impl Faults {
         }
     }
 
-    /// Links of some nodes get clogged one after the other, and free in another order.
+    /// Clogs the links of several nodes one after another, and unclogs them in a different order.
     fn swizzle(&mut self, cluster: &mut Cluster) -> Option<()> {
         let mut nodes = cluster.nodes();
         nodes.shuffle(&mut cluster.random);
@@ -267,7 +266,7 @@ fn kill(cluster: &mut Cluster, kind: Kind) -> Option<()> {
         Kind::KillOfLeader => cluster.leader()?.0,
         _ => cluster.any_node(),
     };
-    // some come back at once, before anybody missed them
+    // Some nodes restart before their absence is detected.
     let longest = [20, 300, 4000][cluster.random.random_range(0..3)];
     let pause = ms(cluster.random.random_range(1..longest));
     match kind {
@@ -288,7 +287,7 @@ fn kill(cluster: &mut Cluster, kind: Kind) -> Option<()> {
     Some(())
 }
 
-/// Which directions a partition cuts.
+/// Returns the link directions that a partition cuts.
 fn ways(cluster: &mut Cluster, kind: Kind) -> Option<Vec<(NodeId, NodeId)>> {
     let mut nodes = cluster.nodes();
     nodes.shuffle(&mut cluster.random);
@@ -299,7 +298,7 @@ fn ways(cluster: &mut Cluster, kind: Kind) -> Option<Vec<(NodeId, NodeId)>> {
             nodes.retain(|node| *node != leader);
             (vec![leader], nodes)
         }
-        // the last one sees both sides
+        // The last node stays connected to both sides.
         Kind::Bridge if nodes.len() > 2 => {
             nodes.pop();
             let right = nodes.split_off(at.min(nodes.len() - 1));
@@ -353,7 +352,7 @@ fn trouble(cluster: &mut Cluster, node: NodeId, kind: Kind) -> Option<()> {
     Some(())
 }
 
-/// What an administrator asks of a leader.
+/// Requests a leadership transfer or a checkpoint, as an administrator would.
 fn ask(cluster: &mut Cluster, kind: Kind) -> Option<()> {
     let (node, running) = match kind {
         Kind::Transfer => cluster.leader()?,
@@ -372,7 +371,7 @@ fn ask(cluster: &mut Cluster, kind: Kind) -> Option<()> {
     Some(())
 }
 
-/// Other members are wanted from now on. One voter at least stays.
+/// Chooses a new desired membership with at least one voter.
 fn members(cluster: &mut Cluster) -> Option<()> {
     let mut wanted = cluster.wanted.clone();
     for node in cluster.nodes() {

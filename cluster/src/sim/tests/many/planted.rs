@@ -1,13 +1,13 @@
-//! Whether the simulation would find a fault: each that is planted must be found, soon, and with the
-//! same seed and without it nothing.
+//! Checks that the simulation detects each injected bug within a few seeds, and that the same seed
+//! passes without the bug.
 
 use super::*;
 use crate::sim::plant::{self, Plant};
 
-/// Seeds that each planted fault has at most.
+/// The maximum number of seeds for each bug.
 const MOST: u64 = 40;
 
-/// What goes wrong beside the planted fault, so that it matters.
+/// Returns a plan with the faults that expose the bug.
 fn plan(plant: Plant) -> Plan {
     let (kinds, every): (&[Kind], _) = match plant {
         Plant::NoSync => (&[Kind::PowerCut, Kind::PowerCutOfAll], (50, 800)),
@@ -30,7 +30,8 @@ fn violations(seed: u64, plan: &Plan, plant: Option<Plant>) -> Vec<String> {
 
 fn is_found(plant: Plant) {
     let plan = plan(plant);
-    // the rarest one needs a crash between a vote and its sync: 18 seeds from the first one
+    // The rarest bug needs a crash between a vote and its sync, which takes 18 seeds when counting
+    // from the first.
     let first = if plant == Plant::UnflushedVote { 15 } else { 1 };
     for seed in first..first + MOST {
         let found = violations(seed, &plan, Some(plant));

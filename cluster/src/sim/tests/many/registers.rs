@@ -1,4 +1,4 @@
-//! The state machine of the simulated cluster: registers, each write with an id.
+//! The state machine of the simulated cluster: registers whose writes each have an id.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// A write: the id is the value too.
+/// A write. Its id is also its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Write {
     pub key: u8,
@@ -27,7 +27,7 @@ pub(super) struct Write {
 }
 
 impl Write {
-    /// With some bytes behind it, so that the log has several segments.
+    /// Encodes the write with padding, so that the log spans several segments.
     pub(super) fn encode(self) -> Bytes {
         let mut bytes = vec![self.key];
         bytes.extend(self.id.to_le_bytes());
@@ -41,11 +41,11 @@ impl Write {
     }
 }
 
-/// What a replica shows.
+/// The visible state of a replica.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
     pub values: BTreeMap<u8, u64>,
-    /// Ids in the order in which they took effect.
+    /// The write ids, in the order in which they took effect.
     pub effects: Vec<u64>,
     seen: BTreeSet<u64>,
     pub applied: u64,

@@ -1,10 +1,10 @@
-//! How soon somebody leads again when the process of a leader has ended.
+//! Tests how quickly a new leader is elected after the leader's process exits.
 
 use crate::{NodeId, raft::timing::CLASSES, sim::Crash};
 
 use super::{Cluster, ms};
 
-/// Three nodes that have heard their leader and know all voters, with its number and its term.
+/// Starts three voters with a stable leader, and also returns the leader's id and term.
 fn calm(seed: u64) -> (Cluster, NodeId, u64) {
     let mut cluster = Cluster::new(seed, 3);
     let settled = |cluster: &Cluster| {
@@ -23,7 +23,8 @@ fn calm(seed: u64) -> (Cluster, NodeId, u64) {
     (cluster, node, term)
 }
 
-/// Milliseconds without a leader, and the terms that passed, after the leader's process ended; its host is still there.
+/// Kills the leader's process while its host stays up. Returns the milliseconds without a leader,
+/// and the number of terms that passed.
 fn without_a_leader(seed: u64) -> (u64, u64) {
     let (mut cluster, old, term) = calm(seed);
     let begin = cluster.world.now();
@@ -40,7 +41,8 @@ fn without_a_leader(seed: u64) -> (u64, u64) {
 #[test]
 fn a_leader_whose_process_has_ended_is_replaced_when_its_lease_ends() {
     let [near, ..] = CLASSES;
-    // the lease, and then the turn of whoever comes first, with its questions on the way
+    // The limit is the lease plus the first candidate's turn, which includes the latency of its
+    // requests.
     let longest = (near.lease() + near.heartbeat).as_millis() as u64;
     for seed in 1..=12 {
         let (took, terms) = without_a_leader(seed);
@@ -49,7 +51,7 @@ fn a_leader_whose_process_has_ended_is_replaced_when_its_lease_ends() {
     }
 }
 
-/// Its host may be short of connections, while those that there are go on.
+/// A host may refuse new connections for lack of resources while existing ones keep working.
 #[test]
 fn a_leader_that_lives_stays_though_connections_to_it_are_refused() {
     for seed in 1..=6 {

@@ -6,12 +6,12 @@ fn the_authority_behind_a_controller_s_own_certificate_is_found() {
     let authority = |name| Authority::new(Authority::params(name));
     let (root, other) = (authority("Root"), authority("Other"));
     let issuing = root.below(Authority::params("Issuing"));
-    // the same authority with its next key
+    // This is the same CA with a new key.
     let next = authority("Root");
     let all = [other.der(), root.der(), next.der(), issuing.der()];
     let own = root.issue(controller());
     assert_eq!(signers(&all, &[own], HOST), Ok(vec![root.der(), next.der()]));
-    // the controller does not show the one between
+    // The server does not send the intermediate certificate.
     let own = issuing.issue(controller());
     let found = signers(&all, std::slice::from_ref(&own), HOST);
     assert_eq!(found, Ok(vec![root.der(), next.der(), issuing.der()]));

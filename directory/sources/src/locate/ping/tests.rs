@@ -2,10 +2,9 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::*;
 
-/// What Samba answers.
 pub(crate) const ANSWER: &[u8] = crate::fuzz::PONG;
 
-/// An answer whose names are these bytes.
+/// Builds a response whose name fields are these bytes.
 fn with_names(names: &[u8]) -> Vec<u8> {
     let value = [&[23, 0][..], &[0; HEAD - 2], names, &[0xff; TAIL]].concat();
     let attribute = [element(0x04, &[b"netlogon"]), element(0x31, &[element(0x04, &[value])])];

@@ -1,4 +1,5 @@
-//! Encrypting the disk, and the recovery key: shown once, to be written down.
+//! Console dialogues for disk encryption and the recovery key, which is shown once to be written
+//! down.
 
 use std::path::Path;
 
@@ -24,7 +25,8 @@ this machine. It is shown only now; one that was made before is worth nothing
 afterwards.
 ";
 
-/// Encrypts the disk of a node that is not set up; where that is done already, makes a new recovery key.
+/// Encrypts the disk of a node that is not set up. If the disk is already encrypted, creates a new
+/// recovery key.
 pub(super) fn choose(data: &Path) -> Result<()> {
     if encryption::device().is_some() {
         println!("The disk of this machine is encrypted.\n");
@@ -35,7 +37,7 @@ pub(super) fn choose(data: &Path) -> Result<()> {
         println!("\nNothing was changed.");
         return Ok(());
     }
-    // somebody may have set it up by the pages while the question stood here
+    // The node may have been set up in the web UI while the prompt was waiting.
     let unset = node_config(data).is_ok_and(|config| config.host.is_empty());
     ensure!(unset, "this node has been set up: its disk cannot be encrypted any more");
     encryption::begin()?;
@@ -43,7 +45,8 @@ pub(super) fn choose(data: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Before anything is stored on an encrypted disk, somebody shall have its recovery key.
+/// Offers to create a recovery key if the encrypted disk has none. One should exist before any data
+/// is stored.
 pub(super) fn recovery_key_if_missing() -> Result<()> {
     match encryption::lacks_recovery_key() {
         true => recovery_key().map(|()| println!()),

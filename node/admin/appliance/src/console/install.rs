@@ -1,4 +1,5 @@
-//! Installing on a disk: which one, a phrase that nobody types by mistake, and what to do afterwards.
+//! The console dialogue for installing to a disk: disk selection, a confirmation phrase and final
+//! instructions.
 
 use anyhow::{Result, ensure};
 
@@ -7,7 +8,7 @@ use crate::{installer, system};
 
 const GIB: f64 = (1_u64 << 30) as f64;
 
-/// Asks for a disk and writes the release to it.
+/// Prompts for a disk and writes the release to it.
 pub(super) fn to_disk() -> Result<()> {
     let disks = installer::disks();
     ensure!(
@@ -39,7 +40,7 @@ pub(super) fn to_disk() -> Result<()> {
     system::end("reboot")
 }
 
-/// What tells one disk from another.
+/// Returns a line that distinguishes a disk from the others.
 fn line(disk: &installer::Disk) -> String {
     let content = match disk.partitions {
         0 => "empty".to_owned(),

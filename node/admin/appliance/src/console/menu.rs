@@ -1,4 +1,4 @@
-//! What can be chosen at the console.
+//! The console menu.
 
 use std::{fs, path::Path};
 
@@ -9,10 +9,9 @@ use crate::{
     NODE, PROGRAM, STATE, encryption, installer, node_config, system, system::Search, update,
 };
 
-/// Label of a volume to read updates from and to write support bundles to.
+/// The label of the volume from which updates are read and to which support bundles are written.
 const VOLUME: &str = "POSTHOUSE";
 
-/// One choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Entry {
     Install,
@@ -34,7 +33,7 @@ pub(super) enum Entry {
     PowerOff,
 }
 
-/// The choices of a phase, in their order.
+/// Returns the menu entries of a phase in display order.
 pub(super) fn entries(phase: Phase) -> &'static [Entry] {
     use Entry::*;
     match phase {
@@ -68,14 +67,15 @@ pub(super) fn entries(phase: Phase) -> &'static [Entry] {
             Restart,
             PowerOff,
         ],
-        // answers that wait for a cluster which never answers must not be the end
+        // The administrator needs a way out if the answers file waits for a cluster that never
+        // responds.
         Phase::Starting => &[SetUp, Network, Update, Rescue, Support, Reset, Restart, PowerOff],
         Phase::NoData => &[Rescue, Support, Reset, Restart, PowerOff],
     }
 }
 
-/// Those that lead somewhere now: a stick with the appliance can be copied where there is another disk, and a disk is
-/// encrypted before anything is on it.
+/// Returns the entries that are currently usable. Installation needs another disk, and encryption
+/// can be enabled only before set-up.
 pub(super) fn offered(phase: Phase) -> Vec<Entry> {
     let mut all = entries(phase).to_vec();
     if phase != Phase::Medium && installer::disks().is_empty() {
@@ -87,13 +87,14 @@ pub(super) fn offered(phase: Phase) -> Vec<Entry> {
     all
 }
 
-/// The choices in two columns: the screen of a machine with BIOS has 25 lines, and what stands above needs most of them.
+/// Formats the entries in two columns. A BIOS screen has 25 lines, and the status above the menu
+/// needs most of them.
 pub(super) fn rows(entries: &[Entry]) -> Vec<String> {
     const WIDTH: usize = 38;
     let height = entries.len().div_ceil(2);
     let cell = |position: usize| {
         let entry = entries.get(position)?;
-        // numbers end below each other
+        // The numbers in each column are right-aligned.
         let last = if position < height { height } else { entries.len() };
         let digits = last.to_string().len();
         Some(format!("  {:digits$}  {}", position + 1, entry.title()))
@@ -106,7 +107,6 @@ pub(super) fn rows(entries: &[Entry]) -> Vec<String> {
 }
 
 impl Entry {
-    /// As it is shown.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Install => "Install on a disk",
@@ -169,7 +169,7 @@ fn status(data: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Moves services or turns them off; the firewall follows when the node starts.
+/// Changes service ports or disables services. The firewall is updated when the node starts.
 fn ports(data: &Path) -> Result<()> {
     repair::command(data, &["ports"])?;
     let question = "\nChanges, such as pop3=off smtp=2525 imap=usual (empty: back)";
@@ -245,7 +245,7 @@ fn end(verb: &str, question: &str) -> Result<()> {
     if terminal::yes(question, true)? { system::end(verb) } else { Ok(()) }
 }
 
-/// Logs and states, nothing of mail and no secrets, on a volume that can be carried away.
+/// Writes logs and status information, without mail or secrets, to a removable volume.
 fn support(data: &Path) -> Result<()> {
     let volume = Search::default().find(&[VOLUME]);
     let volume = volume.with_context(|| {

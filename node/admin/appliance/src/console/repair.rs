@@ -1,4 +1,5 @@
-//! What the cluster cannot decide by itself, and what needs a stopped node: there is no command line here.
+//! Recovery operations that need an administrator's decision or a stopped node. The appliance has
+//! no command line for them.
 
 use std::path::Path;
 
@@ -8,7 +9,8 @@ use posthouse_http::{ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatu
 use super::terminal;
 use crate::{NODE, PROGRAM, system};
 
-/// Goes on without nodes that are lost for good, with what this node and others have.
+/// Recovers the cluster from the data on the surviving nodes after other nodes are permanently
+/// lost.
 pub(super) fn without_lost(data: &Path) -> Result<()> {
     println!(
         "For nodes that will never come back. What may be missing is said before anything is done.\n\
@@ -30,7 +32,7 @@ pub(super) fn without_lost(data: &Path) -> Result<()> {
     }
 }
 
-/// Gets a node that was away for too long back in, by a code.
+/// Rejoins a node that was offline for too long, using a join code.
 pub(super) fn again(data: &Path) -> Result<()> {
     println!(
         "For a member whose certificate has ended, or that missed a new authority. It keeps everything.\n\
@@ -43,7 +45,7 @@ pub(super) fn again(data: &Path) -> Result<()> {
     stopped(|| command(data, &["join", "--again", &code])).map(drop)
 }
 
-/// A new password for somebody who has lost it; above all for the last administrator.
+/// Sets a new password for a user who has lost it, in particular for the last administrator.
 pub(super) fn password(data: &Path) -> Result<()> {
     let name = terminal::ask("Login name (empty: back)", "", |_| None)?;
     if name.is_empty() {
@@ -52,8 +54,8 @@ pub(super) fn password(data: &Path) -> Result<()> {
     command(data, &["user", "password", &name]).map(drop)
 }
 
-/// Does something while the node does not run, and starts it again whatever came of it. False: it was not done, and has
-/// said why.
+/// Runs an action while the node is stopped, and restarts the node whatever the outcome. A result
+/// of false means that the action failed and has printed the reason.
 fn stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {
     system::run("systemctl", &["stop", NODE])?;
     let done = action();
@@ -62,7 +64,7 @@ fn stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {
     done
 }
 
-/// A command of this program, shown here; true if it ended well.
+/// Runs a `posthouse` command on this terminal and returns whether it succeeded.
 pub(super) fn command(data: &Path, words: &[&str]) -> Result<bool> {
     system::interactive(PROGRAM, &arguments(data, words)?)
 }
@@ -77,7 +79,8 @@ fn status(data: &Path) -> Result<ClusterStatus> {
     serde_json::from_str(&text).context("the node's answer is not the one of this version")
 }
 
-/// Whether a store has no leader and no replica but that on this node: somebody has removed the others and went no further.
+/// Returns whether a store has no leader and no replica except on this node. This happens if the
+/// other nodes were removed and the recovery was not completed.
 fn orphans(status: &ClusterStatus) -> bool {
     let here = |one: &ClusterReplica| one.node == status.this_node;
     let orphan = |store: &ClusterStore| {
@@ -87,7 +90,7 @@ fn orphans(status: &ClusterStatus) -> bool {
     status.stores.iter().any(orphan)
 }
 
-/// The nodes, one a line: the whole state of the cluster would not fit the screen.
+/// Returns one line per node. The full cluster status would not fit on the screen.
 fn members(status: &ClusterStatus) -> Vec<String> {
     let members = status.nodes.iter().filter(|node| !is_removed(status, node.id));
     let state = |node: &ClusterNode| match node.reachable {
@@ -103,7 +106,7 @@ fn is_removed(status: &ClusterStatus, node: u64) -> bool {
     status.nodes.iter().any(|known| known.id == node && removed(known))
 }
 
-/// Numbers between spaces or commas; `None` if something else is there.
+/// Parses numbers separated by spaces or commas. Returns `None` for any other input.
 fn numbers(text: &str) -> Option<Vec<u64>> {
     let parts = text.split([' ', ',']).filter(|part| !part.is_empty());
     parts.map(|part| part.parse().ok()).collect()

@@ -1,4 +1,5 @@
-//! Setting the node up at the console: the machine first, then the same questions as `posthouse setup`.
+//! Sets up the node at the console: first the machine settings, then the same questions as
+//! `posthouse setup`.
 
 use std::{fs, path::Path};
 
@@ -16,7 +17,8 @@ use crate::{
     node_config, system,
 };
 
-/// Common keyboards and their layouts. By number: before one is in effect, only digits are where they are expected.
+/// Common keyboards and their layouts. They are selected by number, because only the digit keys are
+/// reliable before a layout is loaded.
 const KEYBOARDS: [(&str, &str); 16] = [
     ("English (US)", "us"),
     ("English (UK)", "uk"),
@@ -35,7 +37,7 @@ const KEYBOARDS: [(&str, &str); 16] = [
     ("Swedish", "se-latin1"),
     ("Finnish", "fi-latin1"),
 ];
-/// Held by the console that sets up: two would ask for the same thing.
+/// The lock that prevents two consoles from running the set-up at the same time.
 const LOCK: &str = "setup.lock";
 
 fn lock() -> Result<Flock<fs::File>> {
@@ -43,7 +45,7 @@ fn lock() -> Result<Flock<fs::File>> {
     crate::lock(&Path::new(RUNTIME).join(LOCK), held)
 }
 
-/// Starts the node again that a set-up which was broken off has stopped.
+/// Restarts the node if an interrupted set-up left it stopped.
 pub(super) fn resume(data: &Path) {
     let set_up = node_config(data).is_ok_and(|config| !config.host.is_empty());
     if !set_up && lock().is_ok() {
@@ -51,7 +53,7 @@ pub(super) fn resume(data: &Path) {
     }
 }
 
-/// Keyboard, network, time, and then the node.
+/// Configures the keyboard, network and time, and then sets up the node.
 pub(super) fn everything(data: &Path) -> Result<()> {
     let _lock = lock()?;
     println!("Return takes what stands in brackets. Ctrl-C breaks off; then nothing is set up.\n");
@@ -67,7 +69,8 @@ pub(super) fn everything(data: &Path) -> Result<()> {
 }
 
 fn node(data: &Path) -> Result<()> {
-    // only one of the doors may go on; the pages come back if this one is left
+    // Only one set-up method may be active. The web set-up returns if the console set-up is
+    // abandoned.
     system::run("systemctl", &["stop", NODE])?;
     for name in [ANSWERS_FILE, ANSWERS_PROBLEM] {
         let _ = erase(&data.join(name));
@@ -81,11 +84,11 @@ fn node(data: &Path) -> Result<()> {
     println!("\nStarting the node.");
     system::run("systemctl", &["start", NODE])?;
     ensure!(done?, "the node is not set up");
-    // name of the machine
+    // The settings are applied again to set the host name.
     host::apply(&Machine::load(), data)
 }
 
-/// Asks for the network and puts it into effect.
+/// Prompts for the network settings and applies them.
 pub(super) fn network(data: &Path) -> Result<()> {
     let mut machine = Machine::load();
     ask_network(&mut machine)?;
@@ -94,7 +97,7 @@ pub(super) fn network(data: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Asks for keyboard and time and puts them into effect.
+/// Prompts for the keyboard and time settings and applies them.
 pub(super) fn keyboard_and_time(data: &Path) -> Result<()> {
     let mut machine = Machine::load();
     ask_keyboard(&mut machine)?;
@@ -114,18 +117,19 @@ fn ask_keyboard(machine: &mut Machine) -> Result<()> {
     };
     let answer = terminal::ask("Keyboard (number, or another layout's name)", present, good)?;
     machine.keyboard = keyboard(&answer).to_owned();
-    // at once: what is asked next has characters that stand elsewhere
+    // The layout is loaded immediately, because the next answers contain layout-dependent
+    // characters.
     host::keyboard(&machine.keyboard);
     Ok(())
 }
 
-/// The layout that an answer means.
+/// Returns the layout for a menu number or a layout name.
 fn keyboard(answer: &str) -> &str {
     let number = answer.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
     number.and_then(|position| KEYBOARDS.get(position)).map_or(answer, |known| known.1)
 }
 
-/// The common layouts with their numbers, below each other.
+/// Formats the common layouts with their numbers in aligned columns.
 fn keyboards() -> Vec<String> {
     let cell =
         |(position, known): (usize, &(&str, _))| format!("  {:2}  {:13}", position + 1, known.0);
@@ -175,7 +179,8 @@ fn ask_network(machine: &mut Machine) -> Result<()> {
         };
         network.dns = listed(&or_word("DNS servers", "none", &before.dns.join(", "), all)?);
     } else if before.addresses.is_empty() {
-        // those of an answers file, which are not asked for beside DHCP
+        // DNS servers from an answers file are kept, because the dialogue does not ask for them
+        // with DHCP.
         network.dns = before.dns;
     }
     machine.network = network;
@@ -185,8 +190,8 @@ fn ask_network(machine: &mut Machine) -> Result<()> {
     }
 }
 
-/// Asks for something that may also be left to `word` (none, dhcp), which is what stands in brackets if nothing is set.
-/// Returns an empty answer for it.
+/// Prompts for a value that may also be the keyword `word` (such as `none` or `dhcp`), which is the
+/// default if nothing is set. Returns an empty string for the keyword.
 fn or_word(
     question: &str,
     word: &str,
@@ -199,10 +204,11 @@ fn or_word(
     Ok(if answer == word { String::new() } else { answer })
 }
 
-/// Which interface, where there are several. By its hardware address: names may change with the hardware.
+/// Prompts for the interface if there are several. Returns its MAC address, because interface names
+/// can change with the hardware.
 fn ask_interface(present: &str) -> Result<String> {
     let all = system::interfaces();
-    // an answers file may have named it either way
+    // An answers file may have specified either the name or the MAC address.
     let present = all.iter().position(|one| one.0 == present || one.1 == present);
     let hardware = |position: usize| all.get(position).map(|one| one.1.clone());
     if all.len() < 2 {
@@ -224,7 +230,7 @@ fn ask_interface(present: &str) -> Result<String> {
     Ok(chosen.checked_sub(1).and_then(hardware).unwrap_or_default())
 }
 
-/// Shows the addresses that the settings brought.
+/// Waits for the network settings to take effect and prints the resulting addresses.
 fn wait_for_address(machine: &Machine) {
     const TRIES: u32 = 30;
     let wanted: Vec<_> = machine
@@ -250,7 +256,7 @@ fn wait_for_address(machine: &Machine) {
     println!("This machine has no address yet: look at the cable, or answer again.");
 }
 
-/// What is separated by commas or spaces.
+/// Splits text at commas and spaces.
 fn listed(text: &str) -> Vec<String> {
     text.split([',', ' ']).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }

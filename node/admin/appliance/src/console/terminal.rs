@@ -1,4 +1,4 @@
-//! The terminal that the console was started on.
+//! Input and output on the console's terminal.
 
 use std::{
     io::{self, BufRead, Write},
@@ -11,18 +11,19 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::system;
 
-/// What came from the terminal.
+/// The result of reading from the terminal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Line {
-    /// A line, without its end.
+    /// A line without its line ending.
     Text(String),
-    /// Nothing in time.
+    /// No input arrived before the timeout.
     None,
-    /// The terminal went away.
+    /// The terminal was closed.
     End,
 }
 
-/// Serial lines know no size and programs in it would guess.
+/// Sets the size to 80×24 if the terminal reports none. Serial terminals have no size, and programs
+/// would otherwise guess.
 pub(super) fn prepare() {
     let size = system::output("stty", &["-F", "/dev/tty", "size"]).unwrap_or_default();
     if size.trim() == "0 0" || size.trim().is_empty() {
@@ -40,7 +41,7 @@ pub(super) fn prompt(text: &str) {
     let _ = io::stdout().flush();
 }
 
-/// The next line; `patience`: no longer than this.
+/// Reads the next line, waiting at most `timeout` if one is given.
 pub(super) fn line(patience: Option<Duration>) -> Result<Line> {
     let stdin = io::stdin();
     if let Some(patience) = patience {
@@ -59,7 +60,7 @@ pub(super) fn line(patience: Option<Duration>) -> Result<Line> {
     }
 }
 
-/// Asks until the answer is one; an empty answer is the suggestion.
+/// Prompts until the answer is valid. An empty answer selects the default.
 pub(super) fn ask(
     question: &str,
     suggestion: &str,
@@ -79,7 +80,7 @@ pub(super) fn ask(
     }
 }
 
-/// A question with yes or no.
+/// Asks a yes/no question.
 pub(super) fn yes(question: &str, suggestion: bool) -> Result<bool> {
     let hint = if suggestion { "yes" } else { "no" };
     let good = |answer: &str| {

@@ -1,4 +1,4 @@
-//! What the console shows above its menu.
+//! The status that the console shows above its menu.
 
 use std::{net::IpAddr, path::Path};
 
@@ -14,22 +14,22 @@ use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use crate::{NO_DATA, encryption, installer, node_config, problem_file, qr, update};
 
-/// How far the node is.
+/// The life-cycle phase of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Started from a medium that only installs.
+    /// The machine was booted from an installation medium.
     Medium,
     /// The data partition cannot be used.
     NoData,
-    /// It starts.
+    /// The node is starting.
     Starting,
-    /// It waits to be set up.
+    /// The node is waiting to be set up.
     Unset,
-    /// It is set up.
+    /// The node has been set up.
     SetUp,
 }
 
-/// Everything that is shown.
+/// The information on the status screen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct View {
     pub(super) phase: Phase,
@@ -42,7 +42,7 @@ pub(super) struct View {
 }
 
 impl View {
-    /// Looks.
+    /// Collects the current status.
     pub(super) fn now(data: &Path) -> Self {
         let config = node_config(data).unwrap_or_default();
         let notice = SetupNotice::read();
@@ -69,7 +69,7 @@ impl View {
         }
     }
 
-    /// The lines.
+    /// Renders the status as lines of text.
     pub(super) fn lines(&self) -> Vec<String> {
         let version = update::running().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned());
         let mut lines = vec![format!("Posthouse {version}   {}", self.host)];
@@ -95,7 +95,7 @@ impl View {
         let Some(notice) = &self.notice else { return };
         let urls: Vec<String> =
             self.addresses.iter().map(|address| url(*address, notice.port)).collect();
-        // the code brings its own margin
+        // The QR code has its own margin.
         if self.phase != Phase::Unset {
             lines.push(String::new());
         }
@@ -112,7 +112,7 @@ impl View {
             facts.push("  Fingerprint of its certificate (SHA-256):".to_owned());
             facts.extend(grouped(&self.fingerprint).map(|line| format!("    {line}")));
         }
-        // beside each other, so that all of it fits a screen of 24 lines
+        // The details and the QR code are placed side by side to fit a 24-line screen.
         let code = match (self.phase, urls.first()) {
             (Phase::Unset, Some(url)) => qr::lines(url),
             _ => Vec::new(),
@@ -143,7 +143,7 @@ fn warnings(data: &Path, phase: Phase) -> Vec<String> {
         _ => None,
     };
     all.extend(about_disk.map(str::to_owned));
-    // on a medium, and without a data partition, it is memory
+    // On an installation medium, or without a data partition, the data directory is in memory.
     if !matches!(phase, Phase::Medium | Phase::NoData)
         && let Ok(disk) = statvfs(data)
     {
@@ -151,7 +151,7 @@ fn warnings(data: &Path, phase: Phase) -> Vec<String> {
         let told = about_room(size(disk.blocks_available()), size(disk.blocks()));
         all.extend(told.map(str::to_owned));
     }
-    // why offered answers were not taken
+    // These files explain why the provided answers were rejected.
     let problems = [problem_file(), data.join(ANSWERS_PROBLEM)];
     all.extend(problems.iter().flat_map(|path| told(read_untrusted(path))));
     let reasons = told(notice::not_ready());
@@ -162,7 +162,7 @@ fn warnings(data: &Path, phase: Phase) -> Vec<String> {
     all
 }
 
-/// What somebody else wrote for whoever stands here, as far as it fits.
+/// Truncates text that another process wrote for the console, and removes control characters.
 fn told(bytes: Option<Vec<u8>>) -> Vec<String> {
     let bytes = bytes.unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
@@ -170,8 +170,8 @@ fn told(bytes: Option<Vec<u8>>) -> Vec<String> {
     lines.map(|line| line.chars().filter(|c| !c.is_control()).take(200).collect()).collect()
 }
 
-/// What is to be said of the data partition's room, in bytes. Without numbers: what is shown anew at every change cannot
-/// be read.
+/// Returns a warning about the free space on the data partition, given in bytes. The text contains
+/// no numbers, because every change redraws the screen and would make it unreadable.
 fn about_room(free: u64, total: u64) -> Option<&'static str> {
     match () {
         () if free < Rules::default().low_disk => Some(
@@ -184,7 +184,7 @@ fn about_room(free: u64, total: u64) -> Option<&'static str> {
     }
 }
 
-/// SHA-256 of the certificate that browsers see.
+/// Returns the SHA-256 fingerprint of the certificate that browsers see.
 fn fingerprint(data: &Path) -> Option<String> {
     let folder = Layout { data: data.to_owned() }.tls();
     let pem = read_untrusted(&tls::in_use(&folder).0)?;
@@ -194,7 +194,7 @@ fn fingerprint(data: &Path) -> Option<String> {
     Some(pairs.join(":"))
 }
 
-/// Eight bytes a line, as browsers show it.
+/// Splits a fingerprint into lines of eight bytes, as browsers display it.
 fn grouped(fingerprint: &str) -> impl Iterator<Item = String> {
     let pairs: Vec<&str> = fingerprint.split(':').collect();
     pairs.chunks(8).map(|line| line.join(":")).collect::<Vec<_>>().into_iter()
@@ -222,7 +222,7 @@ mod tests {
         {
             assert!(text.contains(part), "{part} in {text}");
         }
-        // the menu follows below
+        // The remaining lines are needed for the menu.
         assert!(lines.len() <= 17, "{} lines", lines.len());
         assert!(lines.iter().all(|line| line.chars().count() <= 80), "{text}");
     }

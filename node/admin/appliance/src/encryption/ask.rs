@@ -1,4 +1,4 @@
-//! Asks for the recovery key on the screen and on the serial line at once, before the system runs.
+//! Prompts for the recovery key on both the screen and the serial port during early boot.
 
 use std::{
     fs,
@@ -11,11 +11,11 @@ use anyhow::{Context, Result, bail};
 
 use super::key::RecoveryKey;
 
-/// The terminals that the console is on later.
+/// The terminals that the console uses later.
 const TERMINALS: [&str; 2] = ["/dev/tty1", "/dev/ttyS0"];
-/// What starts the machine without its data.
+/// The input that boots the machine without its data partition.
 const WITHOUT: &str = "without";
-/// Begins with an empty screen: what the kernel has written there is about something else.
+/// The text starts by clearing the screen of unrelated kernel messages.
 const TEXT: &str = "\x1b[H\x1b[2J
 The disk of this machine is locked.
 
@@ -29,13 +29,13 @@ bundle, or the reset.
 ";
 const PROMPT: &str = "\nRecovery key: ";
 
-/// Where lines come from, and where answers go.
+/// The input and output of one terminal.
 pub(super) struct Terminal {
     pub(super) input: Box<dyn BufRead + Send>,
     pub(super) output: Box<dyn Write>,
 }
 
-/// The terminals of this machine.
+/// Opens the terminals of this machine.
 pub(super) fn terminals() -> Vec<Terminal> {
     let open = |path: &&str| {
         let output = fs::OpenOptions::new().read(true).write(true).open(path).ok()?;
@@ -45,8 +45,8 @@ pub(super) fn terminals() -> Vec<Terminal> {
     TERMINALS.iter().filter_map(open).collect()
 }
 
-/// Asks until a key opens the disk; `open` returns what is to be said then. An error: somebody wants to go on without
-/// the data, or nobody has answered in time.
+/// Prompts until a key unlocks the disk. `open` tries a key and returns the success message. Fails
+/// if the user chooses to boot without the data or the prompt times out.
 pub(super) fn until_open(
     terminals: Vec<Terminal>,
     patience: Option<Duration>,
@@ -58,7 +58,7 @@ pub(super) fn until_open(
         say(&mut terminal.output, &[TEXT, PROMPT]);
         outputs.push(terminal.output);
         let sender = sender.clone();
-        // ends with the process: a read of a terminal cannot be interrupted
+        // The thread ends with the process, because a terminal read cannot be interrupted.
         std::thread::spawn(move || {
             let mut line = String::new();
             while terminal.input.read_line(&mut line).is_ok_and(|length| length > 0) {
@@ -96,7 +96,7 @@ pub(super) fn until_open(
 }
 
 fn say(output: &mut dyn Write, parts: &[&str]) {
-    // the other terminal may be there still
+    // Errors are ignored because the other terminal may still work.
     let _ = output.write_all(parts.concat().as_bytes()).and_then(|()| output.flush());
 }
 
@@ -168,7 +168,7 @@ mod tests {
         let (terminal, _) = typed("without\n");
         let told = until_open(vec![terminal], None, open).unwrap_err().to_string();
         assert!(told.contains("without the data"), "{told}");
-        // somebody who never types
+        // This terminal never receives input.
         let (reader, _writer) = std::io::pipe().unwrap();
         let input = Box::new(BufReader::new(reader));
         let terminal = Terminal { input, output: Box::new(Screen::default()) };

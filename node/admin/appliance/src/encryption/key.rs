@@ -1,4 +1,4 @@
-//! The recovery key: what opens an encrypted disk when the machine's TPM does not.
+//! The recovery key, which unlocks an encrypted disk if the machine's TPM cannot.
 
 use std::{fmt, fs, io::Write, os::unix::fs::OpenOptionsExt, path::PathBuf};
 
@@ -8,19 +8,19 @@ use zeroize::Zeroizing;
 
 use crate::RUNTIME;
 
-/// Sixteen letters that lie on the same keys of all Latin keyboards (systemd's recovery keys have the same): at the
-/// prompt nobody knows yet which keyboard it is.
+/// Sixteen letters that are on the same keys in all Latin keyboard layouts, as in systemd's
+/// recovery keys. The layout is not yet known at the prompt.
 const LETTERS: &[u8; 16] = b"cbdefghijklnrtuv";
-/// Random bytes in a key; each is two letters.
+/// The number of random bytes in a key. Each is encoded as two letters.
 const BYTES: usize = 16;
-/// Letters between two dashes.
+/// The number of letters between two dashes.
 const GROUP: usize = 4;
 
-/// A recovery key, as it stands on paper.
+/// A recovery key in its written form.
 pub(super) struct RecoveryKey(Zeroizing<String>);
 
 impl RecoveryKey {
-    /// A new one.
+    /// Generates a random key.
     pub(super) fn generate() -> Result<Self> {
         let mut bytes = Zeroizing::new([0_u8; BYTES]);
         let filled = SystemRandom::new().fill(bytes.as_mut_slice());
@@ -30,7 +30,7 @@ impl RecoveryKey {
         Ok(Self::grouped(letters))
     }
 
-    /// What somebody typed; `None` if it cannot be one.
+    /// Parses typed input. Returns `None` if it is not a well-formed key.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let letters = text.chars().filter(|c| c.is_alphanumeric()).map(|c| c.to_ascii_lowercase());
         let letters: Zeroizing<Vec<char>> = Zeroizing::new(letters.collect());
@@ -39,7 +39,7 @@ impl RecoveryKey {
     }
 
     fn grouped(letters: impl Iterator<Item = char>) -> Self {
-        // never grows: what it would leave behind is not wiped
+        // The string must never reallocate, because the old buffer would not be zeroised.
         let mut text = Zeroizing::new(String::with_capacity(BYTES * 2 + BYTES * 2 / GROUP));
         for (position, letter) in letters.enumerate() {
             if position > 0 && position % GROUP == 0 {
@@ -50,25 +50,27 @@ impl RecoveryKey {
         Self(text)
     }
 
-    /// As it is written down, and as any Linux takes it.
+    /// Returns the written form, which is also the passphrase that any Linux system accepts.
     pub(super) fn text(&self) -> &str {
         &self.0
     }
 
-    /// The end, by which somebody shows that it was written down.
+    /// Returns the last group of letters, which the user types to confirm that the key was written
+    /// down.
     pub(super) fn last_group(&self) -> &str {
         self.0.rsplit('-').next().unwrap_or_default()
     }
 }
 
-/// It opens everything: no log shall have it.
+/// The key unlocks all data and must never appear in a log.
 impl fmt::Debug for RecoveryKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("RecoveryKey(…)")
     }
 }
 
-/// A key as a file in memory, for tools that take no other; gone with this value.
+/// A key stored in a memory-backed file, for tools that accept only key files. The file is erased
+/// on drop.
 pub(super) struct KeyFile(PathBuf);
 
 impl KeyFile {

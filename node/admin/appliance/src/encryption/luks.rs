@@ -1,4 +1,4 @@
-//! The encrypted partition (LUKS2), by the system's tools: cryptsetup, and systemd's for the part of the TPM.
+//! Manages the LUKS2 partition with `cryptsetup`, and its TPM key with `systemd-cryptenroll`.
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
@@ -6,33 +6,34 @@ use serde::Deserialize;
 use super::key::{KeyFile, RecoveryKey};
 use crate::{system, update};
 
-/// Name of the opened partition below `/dev/mapper`.
+/// The name of the unlocked partition in `/dev/mapper`.
 const NAME: &str = "posthouse-data";
-/// Every key here is random and has 128 bits: nobody guesses it, so nothing is gained by a slow derivation.
+/// All keys are random and have 128 bits, so a slow key derivation would add no security.
 const QUICK: [&str; 4] = ["--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"];
-/// How systemd calls what it keeps in the partition about the TPM.
+/// The type of the LUKS token in which systemd stores the TPM data.
 const TPM_TOKEN: &str = "systemd-tpm2";
 const BY_TPM: [&str; 3] = ["--token-only", "--token-type", TPM_TOKEN];
-/// The TPM gives the key while this register is the same: it changes with the state and the keys of Secure Boot, and
-/// not with a release.
+/// The TPM releases the key while PCR 7 is unchanged. That register depends on the Secure Boot
+/// state and keys, but not on the release.
 const REGISTERS: &str = "--tpm2-pcrs=7";
-/// Before the system runs, the kernel finds no driver by itself. Those for processors with AES may be missing.
+/// Kernel modules are not loaded automatically during early boot. The modules for AES instructions
+/// may be unavailable.
 const DRIVERS: [&str; 5] = ["dm-crypt", "xts", "ecb", "aesni-intel", "algif_skcipher"];
 
 fn cryptsetup(parts: &[&[&str]]) -> Result<String> {
     system::output("cryptsetup", &parts.concat())
 }
 
-/// Loads what the kernel needs.
+/// Loads the required kernel modules.
 pub(super) fn load_drivers() {
     for driver in DRIVERS {
         let _ = system::run("modprobe", &["--quiet", driver]);
     }
 }
 
-/// Makes an encrypted partition with an empty file system; only the TPM has its key.
+/// Creates an encrypted partition with an empty file system. Only the TPM has its key.
 pub(super) fn format(device: &str) -> Result<()> {
-    // for the few steps until the TPM has taken its own
+    // This temporary key is used only until the TPM has been enrolled.
     let first = KeyFile::new(&RecoveryKey::generate()?)?;
     let kind = ["luksFormat", "--batch-mode", "--type", "luks2", "--key-file", first.path()];
     cryptsetup(&[&kind, &QUICK, &[device]])?;
@@ -45,49 +46,52 @@ pub(super) fn format(device: &str) -> Result<()> {
     made
 }
 
-/// Where the opened partition is.
+/// Returns the device path of the unlocked partition.
 fn opened() -> String {
     format!("/dev/mapper/{NAME}")
 }
 
-/// Opens the partition with the key that the TPM keeps.
+/// Unlocks the partition with the key that the TPM holds.
 pub(super) fn open_by_tpm(device: &str) -> Result<()> {
     cryptsetup(&[&["open"], &BY_TPM, &[device, NAME]]).map(drop)
 }
 
-/// Opens it with a recovery key, and lets the TPM of this machine keep a key from now on. The inner error says why that
-/// is not possible.
+/// Unlocks the partition with a recovery key and enrols this machine's TPM. The inner error is the
+/// reason why the enrolment failed.
 pub(super) fn open(device: &str, key: &RecoveryKey) -> Result<Result<()>> {
     let file = KeyFile::new(key)?;
-    // otherwise it would ask the TPM first
+    // Without this option, cryptsetup would try the TPM first.
     let by_key = ["open", "--disable-external-tokens", "--key-file", file.path()];
     cryptsetup(&[&by_key, &[device, NAME]])?;
     if update::on_trial() {
-        // if it is this release that cannot talk to the TPM, the one before it shall still find its key there
+        // If the release on trial is the reason why the TPM fails, the previous release must still
+        // find its key there.
         return Ok(Ok(()));
     }
-    // first, since the tool does nothing while there is a key for the same registers, be it another TPM's
+    // The old slot is wiped first, because `systemd-cryptenroll` does nothing while a key for the
+    // same PCRs exists, even one from another TPM.
     Ok(forget(device, "tpm2").and_then(|()| seal(device, &file)))
 }
 
-/// Gives the TPM a key of its own.
+/// Enrols the TPM with a key of its own.
 fn seal(device: &str, authority: &KeyFile) -> Result<()> {
     let unlock = format!("--unlock-key-file={}", authority.path());
     system::run("systemd-cryptenroll", &["--tpm2-device=auto", REGISTERS, &unlock, device])
 }
 
-/// Removes the keys of one kind: `tpm2`, or `password` for all others. The last key of a disk always stays.
+/// Wipes the key slots of one kind: `tpm2`, or `password` for all others. The last key of a disk is
+/// never wiped.
 fn forget(device: &str, kind: &str) -> Result<()> {
     system::run("systemd-cryptenroll", &[&format!("--wipe-slot={kind}"), device])
 }
 
-/// Adds a recovery key and removes the ones before. The TPM must give its key.
+/// Adds a recovery key and removes the previous ones. The TPM must be able to release its key.
 pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()> {
     let before = Slots::of(device)?;
     let file = KeyFile::new(key)?;
     cryptsetup(&[&["luksAddKey", "--batch-mode"], &BY_TPM, &QUICK, &[device, file.path()]])
         .context("the TPM of this machine does not give its key")?;
-    // the tool would remove the last one, too
+    // The new slot is verified first, because cryptsetup would remove even the last key.
     let after = Slots::of(device)?;
     let added = after.others.iter().any(|slot| !before.others.contains(slot));
     ensure!(added, "the new key was not added");
@@ -97,13 +101,13 @@ pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()
     Ok(())
 }
 
-/// The places for keys that are in use, apart from the TPM's.
+/// The key slots in use, excluding the TPM's.
 #[derive(Debug, PartialEq, Eq)]
 struct Slots {
     others: Vec<String>,
 }
 
-/// What the partition says about itself, as far as it matters here.
+/// The relevant parts of the LUKS2 header.
 #[derive(Deserialize)]
 struct Header {
     keyslots: std::collections::BTreeMap<String, serde::de::IgnoredAny>,

@@ -1,4 +1,4 @@
-//! The one command to a TPM 2.0 that no tool of the system has.
+//! Sends the one TPM 2.0 command that no tool in the image provides.
 
 use std::{
     fs,
@@ -8,20 +8,22 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// The TPM, by way of the kernel, which keeps its users apart.
+/// The kernel's TPM resource manager, which isolates its clients from each other.
 const DEVICE: &str = "/dev/tpmrm0";
-/// TPM2_DictionaryAttackLockReset (TPM 2.0 Part 3, 25.2) by the lockout hierarchy with its empty password.
+/// TPM2_DictionaryAttackLockReset (TPM 2.0 Part 3, 25.2), authorised by the lockout hierarchy with
+/// its empty password.
 const RESET: [u8; 27] = [
-    0x80, 0x02, 0, 0, 0, 27, 0, 0, 0x01, 0x39, // with a session, length, command
+    0x80, 0x02, 0, 0, 0, 27, 0, 0, 0x01, 0x39, // TPM_ST_SESSIONS, length and command code
     0x40, 0, 0, 0x0a, // TPM_RH_LOCKOUT
     0, 0, 0, 9, 0x40, 0, 0, 0x09, 0, 0, 0, 0,
     0, // TPM_RS_PW without nonce, attributes and password
 ];
-/// Tag, length and code of an answer.
+/// The size of a response's tag, length and response code.
 const HEADER: usize = 10;
 
-/// Lets the TPM forget how often the power was cut. It counts that as guessed passwords, and after some (three, where it
-/// is emulated) it gives nobody a key for a while. Here nothing has a password that could be guessed.
+/// Resets the dictionary attack counter. The TPM counts each power failure as a failed
+/// authorisation, and after a few (three for an emulated TPM) it refuses to release keys for a
+/// while. The appliance uses no TPM password that could be guessed.
 pub(super) fn forget_power_cuts() -> Result<()> {
     reset(Path::new(DEVICE))
 }
@@ -43,7 +45,7 @@ mod tests {
     #[test]
     fn the_length_in_the_command_is_its_own() {
         assert_eq!(usize::from(RESET[5]), RESET.len());
-        // of the authorization behind the handle
+        // This is the length of the authorisation area that follows the handle.
         assert_eq!(usize::from(RESET[17]), RESET.len() - 18);
     }
 }

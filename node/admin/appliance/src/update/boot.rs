@@ -1,7 +1,9 @@
-//! What is on the boot partition: releases, which one starts next, and how often it may try.
+//! Manages the boot partition: the installed releases, which one boots next, and its remaining boot
+//! attempts.
 //!
-//! Both firmwares are served at once: systemd-boot counts in file names (`posthouse_1.2.3+2-1.efi`: two tries left,
-//! one used), GRUB in its environment block (`good`, `next`, `tries`).
+//! The state is maintained for both boot loaders. systemd-boot counts in file names
+//! (`posthouse_1.2.3+2-1.efi` has two attempts left and one used), and GRUB counts in its
+//! environment block (`good`, `next`, `tries`).
 
 use std::{
     collections::BTreeMap,
@@ -11,13 +13,12 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-/// How often a release on trial may be started before it is given up. GRUB's script knows no more than three.
+/// The number of boot attempts for a release on trial. The GRUB script supports at most three.
 pub(super) const TRIES: u32 = 3;
-/// Size of GRUB's environment block, fixed by GRUB.
+/// The fixed size of GRUB's environment block.
 const ENVIRONMENT: usize = 1024;
 const HEAD: &str = "# GRUB Environment Block\n";
 
-/// The boot partition.
 pub(super) struct Boot {
     esp: PathBuf,
     uefi: bool,
@@ -26,16 +27,16 @@ pub(super) struct Boot {
 /// A release on the boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Release {
-    /// Version.
     pub(super) version: String,
-    /// Tries that are left, while it is on trial or after it has failed (none left).
+    /// The remaining boot attempts: `None` for a good release, and zero for one that has failed or
+    /// was set aside.
     pub(super) tries: Option<u32>,
-    /// It was good and is not started because somebody went back to another one.
+    /// Whether the release was good but is not booted because an administrator rolled back from it.
     pub(super) aside: bool,
 }
 
 impl Release {
-    /// What became of it.
+    /// Describes the state of the release.
     pub(super) fn in_words(&self) -> String {
         match self.tries {
             None => "good".to_owned(),
@@ -47,17 +48,18 @@ impl Release {
 }
 
 impl Boot {
-    /// The boot partition at this folder; `uefi`: the firmware that counts.
+    /// Opens the boot partition mounted at `esp`. `uefi` selects which boot loader's state is
+    /// authoritative.
     pub(super) fn new(esp: &Path, uefi: bool) -> Self {
         Self { esp: esp.to_owned(), uefi }
     }
 
-    /// That of this machine.
+    /// Opens this machine's boot partition.
     pub(super) fn of_machine() -> Self {
         Self::new(Path::new(crate::ESP), Path::new("/sys/firmware/efi").exists())
     }
 
-    /// All releases.
+    /// Returns all releases, newest first.
     pub(super) fn releases(&self) -> Vec<Release> {
         let environment = self.environment();
         let mut all: Vec<_> = self.entries().into_iter().map(|entry| entry.1).collect();
@@ -69,7 +71,7 @@ impl Boot {
                 release.tries = match (good, next == Some(&release.version)) {
                     (true, _) => None,
                     (false, true) => Some(tries.unwrap_or(0)),
-                    // GRUB does not rename: one that was never confirmed has failed
+                    // GRUB does not rename files, so a release that was never confirmed has failed.
                     (false, false) => release.tries.map(|_| 0),
                 };
             }
@@ -78,7 +80,8 @@ impl Boot {
         all
     }
 
-    /// Whether this release is being tried. `None`: the boot partition does not say.
+    /// Returns whether a release is on trial, or `None` if the boot partition has no such
+    /// information.
     pub(super) fn on_trial(&self, version: &str) -> Option<bool> {
         if self.uefi {
             let all = self.releases();
@@ -89,18 +92,19 @@ impl Boot {
         known.then(|| environment.get("next").is_some_and(|next| next == version))
     }
 
-    /// The release to go back to: one that was good. What failed or was never tried is none.
+    /// Returns the release to roll back to, which must have been good. A failed or untested release
+    /// does not qualify.
     pub(super) fn other(&self, running: &str) -> Option<String> {
         let good = |one: &Release| one.version != running && (one.tries.is_none() || one.aside);
         self.releases().into_iter().find(good).map(|one| one.version)
     }
 
-    /// Where the files for GRUB of a release are.
+    /// Returns the directory with a release's files for GRUB.
     pub(super) fn folder(&self, version: &str) -> PathBuf {
         self.esp.join("posthouse").join(version)
     }
 
-    /// Removes every release but this one, which is the only good one then.
+    /// Removes every other release and marks this one as good.
     pub(super) fn keep_only(&self, version: &str) -> Result<()> {
         self.set_environment(&[("good", version), ("next", ""), ("tries", "")])?;
         for (path, release) in self.entries() {
@@ -118,31 +122,34 @@ impl Boot {
         sync(&self.esp)
     }
 
-    /// Puts a release whose files are complete on trial. `program`: its unified kernel, which is moved.
+    /// Puts a fully written release on trial. `kernel` is its unified kernel image, which is moved
+    /// into place.
     pub(super) fn try_next(&self, version: &str, program: &Path) -> Result<()> {
         let entries = self.entries_folder();
         fs::create_dir_all(&entries)?;
         sync(&self.esp)?;
-        // the last step for UEFI: until then no loader has seen the release
+        // This rename is the commit point for UEFI: the boot loader cannot see the release before
+        // it.
         fs::rename(program, entries.join(format!("posthouse_{version}+{TRIES}.efi")))?;
         self.set_environment(&[("next", version), ("tries", &TRIES.to_string())])?;
         sync(&self.esp)
     }
 
-    /// The release is good and stays.
+    /// Marks a release as good.
     pub(super) fn confirm(&self, version: &str) -> Result<()> {
         self.rename(version, &format!("posthouse_{version}.efi"))?;
         self.set_environment(&[("good", version), ("next", ""), ("tries", "")])?;
         sync(&self.esp)
     }
 
-    /// The release shall not be started any more; `other` is.
+    /// Disables booting `version` and makes `other` the default.
     pub(super) fn give_up(&self, version: &str, other: &str) -> Result<()> {
         if !self.entries().iter().any(|(_, release)| release.version == other) {
             bail!("there is no other release on this machine");
         }
         let good = self.releases().iter().any(|one| one.version == version && one.tries.is_none());
-        // none left either way; how many were used tells one that was good from one that failed
+        // No attempts are left in either case. The number of used attempts distinguishes a good
+        // release from a failed one.
         let used = if good { String::new() } else { format!("-{TRIES}") };
         self.rename(version, &format!("posthouse_{version}+0{used}.efi"))?;
         self.rename(other, &format!("posthouse_{other}.efi"))?;
@@ -176,7 +183,8 @@ impl Boot {
         pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
-    /// Changes values; the block keeps its length and place, so that GRUB can write into it.
+    /// Updates variables in GRUB's environment block. The block keeps its size and disk location,
+    /// so that GRUB can write to it.
     fn set_environment(&self, changes: &[(&str, &str)]) -> Result<()> {
         let mut values = self.environment();
         for (name, value) in changes {
@@ -189,7 +197,8 @@ impl Boot {
         let path = self.environment_file();
         let file = fs::OpenOptions::new().write(true).create(true).truncate(false).open(&path);
         let mut file = file.with_context(|| format!("{} cannot be written", path.display()))?;
-        // one sector's worth in place: a rename would not be safer on FAT, and GRUB has read the old place
+        // The block is overwritten in place: a rename would be no safer on FAT, and GRUB has read
+        // the old location.
         std::io::Write::write_all(&mut file, block.as_bytes())?;
         file.sync_all()?;
         Ok(())
@@ -212,14 +221,15 @@ fn parse(name: &str) -> Option<Release> {
     Some(Release { version: version.to_owned(), tries, aside })
 }
 
-/// Everything that was written is on the medium.
+/// Flushes all writes to the boot partition.
 fn sync(folder: &Path) -> Result<()> {
-    // FAT knows no order: what is on the partition is written as a whole
+    // FAT does not order writes, so the whole file system is synced.
     let file = fs::File::open(folder)?;
     nix::unistd::syncfs(&file).map_err(Into::into)
 }
 
-/// Order of versions: numbers by value, everything else by letters; `~` sorts before the end.
+/// Compares versions: digit runs numerically, and other text lexically. `~` sorts before the end of
+/// the string.
 pub(super) fn compare(a: &str, b: &str) -> std::cmp::Ordering {
     let key = |text: &str| -> Vec<(u8, u64, String)> {
         let mut parts = Vec::new();
@@ -237,7 +247,7 @@ pub(super) fn compare(a: &str, b: &str) -> std::cmp::Ordering {
             });
             rest = after;
         }
-        // the end: after ~, before everything else
+        // The end of the string sorts after `~` and before everything else.
         parts.push((1, 0, String::new()));
         parts
     };
@@ -285,7 +295,7 @@ mod tests {
                 } else {
                     boot.give_up("1.1.0", "1.0.0").unwrap();
                 }
-                // both loaders agree, whichever counts
+                // The state of both boot loaders must agree.
                 for uefi in [true, false] {
                     let other = Boot::new(folder.path(), uefi);
                     let left = |version: &str| {
@@ -314,7 +324,7 @@ mod tests {
             assert_eq!(boot.other("1.1.0").as_deref(), Some("1.0.0"), "uefi {uefi}");
             boot.give_up("1.1.0", "1.0.0").unwrap();
             assert_eq!(boot.other("1.0.0"), None, "it failed, uefi {uefi}");
-            // a good one can be returned to after somebody has gone back
+            // A good release remains a fallback after a manual rollback from it.
             boot.confirm("1.1.0").unwrap();
             boot.give_up("1.1.0", "1.0.0").unwrap();
             assert_eq!(boot.releases()[0].tries, Some(0), "uefi {uefi}");

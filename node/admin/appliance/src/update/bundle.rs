@@ -1,12 +1,13 @@
-//! An update in one file: a signed manifest, then the parts that it names.
+//! The update bundle format: a signed manifest, followed by the parts that it lists.
 //!
 //! ```text
 //! "posthouse-update 1\n" | length of the manifest (u32, big endian) | manifest (JSON) | Ed25519 signature (64 bytes)
 //! | part | part | …
 //! ```
 //!
-//! The signature is over [`CONTEXT`] and the manifest; the manifest has size and SHA-256 of each part. So nothing is
-//! written anywhere before the signature was found good, and nothing is used before its hash was.
+//! The signature covers [`SIGNATURE_CONTEXT`] and the manifest, which contains the size and SHA-256
+//! hash of each part. Nothing is written before the signature has been verified, and no part is
+//! used before its hash has been verified.
 
 use std::{
     fs,
@@ -25,58 +26,58 @@ use ring::{
 use serde::{Deserialize, Serialize};
 
 const MAGIC: &[u8] = b"posthouse-update 1\n";
-/// What is signed begins with this: a signature for something else is none for an update.
+/// The domain separation prefix of the signed data, so that a signature made for another purpose is
+/// not valid for an update.
 const CONTEXT: &[u8] = b"posthouse update manifest 1\0";
-/// Largest manifest in bytes.
+/// The maximum size of a manifest in bytes.
 const MAX_MANIFEST: u32 = 64 << 10;
-/// Largest part in bytes.
+/// The maximum size of a part in bytes.
 const MAX_PART: u64 = 1 << 30;
 const SIGNATURE: usize = 64;
 const CHUNK: usize = 1 << 20;
 
-/// The parts of a release, in the order in which they are written: the root last, since it is the largest. A later release
-/// may hold more, which this one checks and leaves out.
+/// The parts of a release in bundle order, with the root image last because it is the largest. A
+/// later release may add parts, which this release verifies and skips.
 pub(super) const PARTS: [&str; 5] =
     ["posthouse.efi", "vmlinuz", "initrd", "release.cfg", "root.img"];
 
-/// What an update holds.
+/// The description of an update's contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// Version of the release.
+    /// The version of the release.
     pub(super) version: String,
-    /// Time of its commit, in seconds since 1970.
+    /// The commit time of the release, in seconds since the Unix epoch.
     pub(super) built: i64,
-    /// The oldest format of data whose programs can go on with what it writes.
+    /// The oldest data format whose releases can still use the data that this release writes.
     #[serde(default)]
     pub(super) readable_since: u32,
-    /// Its parts, in the order in which they follow.
+    /// The parts in bundle order.
     pub(super) parts: Vec<Part>,
 }
 
-/// One part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Part {
-    /// One of [`PARTS`], or what only later releases know.
+    /// One of [`PARTS`], or a name that only later releases know.
     pub(super) name: String,
-    /// Bytes.
+    /// The size in bytes.
     pub(super) size: u64,
-    /// Hash in hexadecimal.
+    /// The hash in hexadecimal.
     pub(super) sha256: String,
 }
 
 impl Part {
-    /// Whether this release knows what to do with it.
+    /// Returns whether this release can install the part.
     pub(super) fn is_known(&self) -> bool {
         PARTS.contains(&self.name.as_str())
     }
 }
 
-/// A key whose updates are trusted.
+/// A public key that is trusted to sign updates.
 #[derive(Clone, Debug)]
 pub(super) struct TrustedKey(Vec<u8>);
 
 impl TrustedKey {
-    /// Reads a file with the key in base64.
+    /// Reads a file that contains a base64-encoded key.
     pub(super) fn read(path: &Path) -> Result<Self> {
         let text = fs::read_to_string(path)?;
         let line = text.lines().rfind(|line| !line.starts_with('#')).unwrap_or_default();
@@ -85,7 +86,7 @@ impl TrustedKey {
         Ok(Self(key))
     }
 
-    /// All keys of a folder (`*.pub`).
+    /// Loads all `*.pub` keys in a directory.
     pub(super) fn folder(folder: &Path) -> Vec<Self> {
         let entries =
             fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
@@ -94,7 +95,8 @@ impl TrustedKey {
     }
 }
 
-/// Reads the head of an update. An error says why it cannot be trusted.
+/// Reads and verifies the manifest of an update. The error explains why the update cannot be
+/// trusted.
 pub(super) fn open(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
     let mut magic = [0; MAGIC.len()];
     input.read_exact(&mut magic).context("it is too short to be an update")?;
@@ -137,7 +139,7 @@ fn check(manifest: &Manifest) -> Result<()> {
     Ok(())
 }
 
-/// Copies one part out of the update; an error if it is not what the manifest says.
+/// Copies one part out of the update. Fails if it does not match the manifest.
 pub(super) fn copy_part(
     input: &mut impl Read,
     part: &Part,
@@ -164,7 +166,7 @@ pub(super) fn copy_part(
     Ok(())
 }
 
-/// Hash and size of something.
+/// Computes the hash and size of at most `limit` bytes of input.
 pub(super) fn sum(name: &str, input: &mut impl Read, most: u64) -> Result<Part> {
     let mut hash = digest::Context::new(&digest::SHA256);
     let mut buffer = vec![0; CHUNK];
@@ -181,7 +183,7 @@ pub(super) fn sum(name: &str, input: &mut impl Read, most: u64) -> Result<Part> 
     Ok(Part { name: name.to_owned(), size, sha256: hex(hash.finish().as_ref()) })
 }
 
-/// Makes an update out of a folder with the parts.
+/// Builds an update from a directory that contains the parts.
 pub(super) fn pack(
     folder: &Path,
     version: &str,
@@ -226,7 +228,7 @@ fn read_key(path: &Path) -> Result<Ed25519KeyPair> {
         .map_err(|_| anyhow::anyhow!("the key is damaged"))
 }
 
-/// Puts a plain Ed25519 signature of a file (64 bytes) beside it, as `FILE.sig`.
+/// Writes a raw 64-byte Ed25519 signature of a file to `FILE.sig`.
 pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
     let mut beside = path.as_os_str().to_owned();
     beside.push(".sig");
@@ -234,14 +236,15 @@ pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
     write_file(Path::new(&beside), signature.as_ref(), false)
 }
 
-/// Makes a new key to sign updates with: the secret one at `path`, the public one beside it.
+/// Generates a signing key. The private key is written to `path`, and the public key next to it.
 pub(super) fn new_key(path: &Path) -> Result<()> {
     let secret = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new())
         .map_err(|_| anyhow::anyhow!("no key can be made"))?;
     let pair = Ed25519KeyPair::from_pkcs8(secret.as_ref())
         .map_err(|_| anyhow::anyhow!("no key can be made"))?;
     let public = format!("{}\n", STANDARD.encode(pair.public_key().as_ref()));
-    // never over one that is in use: what it signed could not be updated any more
+    // An existing key is never overwritten, because installations that trust it could not be
+    // updated any more.
     let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
     let mut file = file.with_context(|| format!("{} cannot be made", path.display()))?;
     file.write_all(secret.as_ref())?;

@@ -1,5 +1,5 @@
-//! Answers to the node, which asks for updates of its machine ([`posthouse_datadir::door`]). The process that answers has the
-//! rights that the node lacks, and believes nothing but signatures.
+//! Handles the node's update requests ([`posthouse_datadir::update_protocol`]). The handler has the
+//! privileges that the node lacks, and trusts only signatures.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -19,10 +19,9 @@ use super::{
 };
 use crate::system;
 
-/// Longest question in bytes.
 const MAX_QUESTION: u64 = 4096;
 
-/// The releases of this machine; `None`: it is no appliance.
+/// Returns the releases of this machine, or `None` if it is not an appliance.
 fn releases() -> Option<Releases> {
     let running = super::running()?;
     let boot = Boot::of_machine();
@@ -38,14 +37,14 @@ fn releases() -> Option<Releases> {
     })
 }
 
-/// Answers the one question that comes through a connection.
+/// Handles the single request of a connection.
 pub(super) fn answer(data: &Path, input: impl Read, mut output: impl Write) -> Result<()> {
     let mut input = BufReader::with_capacity(1 << 20, input);
     let mut line = String::new();
     input.by_ref().take(MAX_QUESTION).read_line(&mut line)?;
     let question: Question = serde_json::from_str(&line).context("this is no question")?;
     let mut tell = |text: &str| {
-        // who does not listen any more has asked nevertheless
+        // The request is carried out even if the client has stopped listening.
         let _ = say(&mut output, &Answer::Told(text.to_owned()));
     };
     let answer = match question {

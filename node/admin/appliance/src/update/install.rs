@@ -1,4 +1,4 @@
-//! Writing a release into the slot that does not run, and putting it on trial.
+//! Writes a release to the inactive slot and puts it on trial.
 
 use std::{
     fs,
@@ -18,13 +18,13 @@ use super::{
 };
 use crate::{RUNTIME, lock, system};
 
-/// Held while an update is written.
+/// The lock that is held while an update is being written.
 const LOCK: &str = "update.lock";
 
-/// Installs an update from something that can be read once. `tell` hears how far it is.
+/// Installs an update from a stream. `on_progress` receives progress messages.
 pub(super) fn install(input: &mut impl Read, tell: &mut dyn FnMut(&str)) -> Result<String> {
     let running = super::running().context(NoUpdates::BY_HAND)?;
-    // two consoles would write into the same slot
+    // Two consoles would otherwise write to the same slot.
     let _lock = lock(&Path::new(RUNTIME).join(LOCK), "another update is being installed")?;
     let boot = Boot::of_machine();
     match boot.on_trial(&running) {
@@ -34,7 +34,8 @@ pub(super) fn install(input: &mut impl Read, tell: &mut dyn FnMut(&str)) -> Resu
     }
     let manifest = bundle::open(input, &TrustedKey::folder(Path::new(KEYS)))?;
     let version = manifest.version.clone();
-    // an old release may have holes that are known; back to the one before leads `posthouse update revert`
+    // Downgrades are refused because an old release may have known vulnerabilities.
+    // `posthouse update revert` returns to the previous release.
     ensure!(
         compare(&version, &running).is_gt(),
         "{version} is not newer than {running}, which runs here"
@@ -64,7 +65,8 @@ pub(super) fn install(input: &mut impl Read, tell: &mut dyn FnMut(&str)) -> Resu
     Ok(version)
 }
 
-/// Writes all parts; returns where the unified kernel is, still under a name that no loader looks at.
+/// Writes all parts and returns the path of the unified kernel image, which no boot loader can see
+/// yet.
 fn write(
     input: &mut impl Read,
     manifest: &Manifest,
@@ -74,7 +76,7 @@ fn write(
 ) -> Result<PathBuf> {
     let folder = boot.folder(&manifest.version);
     fs::create_dir_all(&folder)?;
-    // so that what was begun is found and removed by the next try
+    // This marker lets the next attempt find and remove an incomplete installation.
     fs::write(folder.join("new"), "")?;
     for part in &manifest.parts {
         if !part.is_known() {
@@ -105,10 +107,10 @@ fn write(
     Ok(folder.join(bundle::PARTS[0]))
 }
 
-/// Reads what was written back from the medium.
+/// Verifies a part by reading it back from the disk.
 fn compare_written(path: &Path, part: &bundle::Part) -> Result<()> {
     let mut file = fs::File::open(path)?;
-    // what is still in memory says nothing about the medium
+    // The page cache is dropped so that the data is really read from the disk.
     let _ =
         nix::fcntl::posix_fadvise(&file, 0, 0, nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED);
     file.seek(SeekFrom::Start(0))?;
@@ -117,7 +119,7 @@ fn compare_written(path: &Path, part: &bundle::Part) -> Result<()> {
     Ok(())
 }
 
-/// The slot that this machine was not started from.
+/// Returns the slot that this machine was not booted from.
 fn idle_slot() -> Result<PathBuf> {
     let (disk, slot) = (system::boot_fact("disk"), system::boot_fact("slot"));
     let (Some(disk), Some(slot)) = (disk, slot) else {

@@ -1,5 +1,6 @@
-//! The trial of a release: it is good once the node serves, its groups have leaders, its ports answer, and the network
-//! is there that the release before had. Otherwise the machine goes back by itself and says why.
+//! The trial boot of a release. The release is confirmed once the node is serving, its Raft groups
+//! have leaders, its ports accept connections, and the network works as it did under the previous
+//! release. Otherwise the machine rolls back automatically and records the reason.
 
 use std::{
     net::{SocketAddr, TcpStream},
@@ -15,67 +16,68 @@ use super::boot::Boot;
 use crate::{NODE, RUNTIME, STATE, node_config, system};
 
 const FILE: &str = "update.json";
-/// What the node reads while its release is on trial.
+/// The environment file that the node reads while its release is on trial.
 const ENVIRONMENT: &str = "trial.env";
-/// The longest a release may take until all is well; `posthouse.trial_seconds` on the kernel's command line changes it.
+/// The time within which a release must become healthy. The kernel parameter
+/// `posthouse.trial_seconds` overrides it.
 const PATIENCE: Duration = Duration::from_secs(600);
-/// How often it is looked at, and how often in a row all must be well.
+/// The interval between health checks, and the number of consecutive checks that must pass.
 const LOOK: Duration = Duration::from_secs(3);
 const GOOD_LOOKS: u32 = 3;
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long the node may take to say that it is ready.
+/// The timeout of the readiness request.
 const ANSWER: Duration = Duration::from_secs(30);
 
-/// What is known about updates.
+/// The persistent state of updates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct State {
-    /// The update that was written and is not judged yet.
+    /// The update that has been written but not yet confirmed or rolled back.
     #[serde(default)]
     pub(super) pending: Option<Pending>,
-    /// How the last one came out.
+    /// The result of the last update.
     #[serde(default)]
     pub(super) last: Option<Outcome>,
-    /// The release that ran before the one that was kept.
+    /// The release that ran before the confirmed one.
     #[serde(default)]
     pub(super) before: Option<Before>,
 }
 
-/// A release that can be gone back to.
+/// A release that is available for rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Before {
-    /// Its version.
     pub(super) version: String,
-    /// Level of commands that it understands.
+    /// The highest cluster level that the release supports.
     pub(super) level: u32,
 }
 
-/// An update that is not judged yet.
+/// An update that has not been confirmed or rolled back yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pending {
-    /// Release that was running.
+    /// The release that installed the update.
     pub(super) from: String,
-    /// Release to be tried.
+    /// The release to be tested.
     pub(super) to: String,
-    /// Level of commands that the running one understands: the new one must not go above while it is on trial.
+    /// The highest cluster level of the previous release. The new release must not exceed it while
+    /// on trial.
     pub(super) level: u32,
-    /// What worked before.
+    /// The network state before the update.
     pub(super) baseline: Baseline,
-    /// What the new release found wrong with itself.
+    /// The reason why the new release failed its health checks.
     #[serde(default)]
     pub(super) reason: String,
 }
 
-/// What the network had.
+/// The network connectivity at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Baseline {
-    /// An address.
+    /// Whether the machine had an address.
     pub(super) address: bool,
-    /// A gateway that answered.
+    /// Whether the gateway responded to a ping.
     pub(super) gateway: bool,
 }
 
 impl Baseline {
-    /// Looks at the network.
+    /// Probes the current connectivity.
     pub(super) fn now() -> Self {
         let address = !addresses().is_empty();
         let gateway = system::gateway().is_some_and(|gateway| {
@@ -105,7 +107,7 @@ impl State {
         write_file(&Path::new(STATE).join(FILE), &serde_json::to_vec_pretty(self)?, false)
     }
 
-    /// Why a release cannot be started on a domain that has agreed on this level.
+    /// Returns the reason why a release cannot start at the agreed cluster level, if any.
     pub(super) fn too_old(&self, version: &str, agreed: u32) -> Option<String> {
         let before = self.before.as_ref().filter(|before| before.version == version)?;
         (agreed > before.level).then(|| {
@@ -116,8 +118,8 @@ impl State {
         })
     }
 
-    /// What this start says about an update that was to be tried. True: it runs and is to be judged.
-    /// A boot partition that does not say whether it is on trial (`None`) does not make it good.
+    /// Updates the state of a pending update at boot. Returns true if the new release is running
+    /// and must be tested. An unknown trial state (`None`) does not confirm the release.
     fn judge_start(&mut self, running: &str, on_trial: Option<bool>) -> bool {
         let Some(pending) = &self.pending else { return false };
         if pending.to == running && on_trial != Some(false) {
@@ -135,7 +137,8 @@ impl State {
     }
 }
 
-/// Early in a start, before the node: what the node must know, and what became of an update.
+/// Runs early in the boot, before the node. It limits the node's cluster level during a trial and
+/// records the outcome of an update.
 pub(crate) fn prepare() {
     let Some(running) = super::running() else { return };
     let mut state = State::load();
@@ -157,7 +160,7 @@ pub(crate) fn prepare() {
     }
 }
 
-/// Judges the release that runs, if it is on trial.
+/// Tests the running release if it is on trial, and then confirms it or rolls it back.
 pub(super) async fn judge(data: &Path) -> Result<()> {
     let boot = Boot::of_machine();
     let Some(running) = super::running() else { return Ok(()) };
@@ -172,7 +175,8 @@ pub(super) async fn judge(data: &Path) -> Result<()> {
     println!("{running} is on trial for {} s", patience.as_secs());
     let (started, mut good) = (Instant::now(), 0);
     let problem = loop {
-        // a look that hangs ends the judge, and so the try: see its unit
+        // If a check hangs, the systemd watchdog ends this process and thereby the boot attempt;
+        // see the unit file.
         let _ = sd_notify::notify(&[sd_notify::NotifyState::Watchdog]);
         let problem = match boot.on_trial(&running) {
             Some(_) => {
@@ -191,7 +195,7 @@ pub(super) async fn judge(data: &Path) -> Result<()> {
     eprintln!("{running} is not good: {reason}");
     let from = match pending.from.is_empty() {
         false => pending.from.clone(),
-        // its note was lost
+        // The record of the pending update was lost.
         true => boot.other(&running).unwrap_or_default(),
     };
     state.pending = Some(Pending { reason, to: running.clone(), from: from.clone(), ..pending });
@@ -200,7 +204,7 @@ pub(super) async fn judge(data: &Path) -> Result<()> {
     system::end("reboot")
 }
 
-/// Keeps the release that runs.
+/// Confirms the running release.
 fn keep(boot: &Boot, running: &str) -> Result<()> {
     boot.confirm(running)?;
     let last = Outcome { version: running.to_owned(), kept: true, reason: String::new() };
@@ -211,18 +215,19 @@ fn keep(boot: &Boot, running: &str) -> Result<()> {
     let _ = std::fs::remove_file(Path::new(RUNTIME).join(ENVIRONMENT));
     println!("{running} is good and stays");
     match held_back {
-        // it reads its level when it starts
+        // The node reads its level limit only at startup.
         true => system::run("systemctl", &["--no-block", "try-restart", NODE]),
         false => Ok(()),
     }
 }
 
-/// What is wrong with this node.
+/// Checks the health of this node.
 async fn problem(data: &Path, baseline: Baseline) -> Result<()> {
-    // what the command line says about it is no help to whoever reads why an update was taken back
+    // The original errors are dropped, because their command-line advice does not help to explain a
+    // rollback.
     let layout = Layout::existing(data).ok().context("the node has not started")?;
     let ports = client::addresses(&layout).ok().context("the node does not serve")?;
-    // the page that says whether all groups have leaders is there once the node is set up
+    // The readiness endpoint, which checks that all groups have leaders, exists only after set-up.
     if node_config(data).is_ok_and(|config| !config.host.is_empty()) {
         client::ready(&layout, ANSWER).await.context("the node is not ready")?;
     }

@@ -1,4 +1,4 @@
-//! Somebody answers an invitation: with a button, or as a room does.
+//! Sets an attendee's participation status, for a user's RSVP or a resource's automatic reply.
 
 use ical::tree::{cst::IcalItem, line::IcalLine};
 
@@ -13,19 +13,19 @@ use crate::{
     people,
 };
 
-/// What a guest says.
+/// An attendee's response to an invitation (PARTSTAT).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// I come.
     Accepted,
-    /// I do not.
     Declined,
-    /// Perhaps.
     Tentative,
 }
 
-/// An object in which the owner of these addresses has answered: for all dates, or for the one that RECURRENCE-ID names by this moment.
-/// `None` if there is no such date. Storing it as a guest sends the answer; in the organiser's calendar it is the answer.
+/// Returns the object with the owner's participation status set, either for all instances or for
+/// the one that `recurrence_id` identifies. Returns `None` if that instance cannot be resolved.
+///
+/// Storing the result in the attendee's calendar sends the reply. In the organizer's calendar, the
+/// result itself records the reply.
 pub fn answered(
     calendar: &Calendar<'_>,
     owner: Owner<'_>,
@@ -57,7 +57,7 @@ pub fn answered(
             if is_named {
                 continue;
             }
-            // invited as one of a list
+            // The owner was invited through a mailing list.
             let address = owner.addresses.first()?;
             part.push_line(IcalLine::text("ATTENDEE", format!("mailto:{address}")));
         }

@@ -1,4 +1,5 @@
-//! A guest has changed a meeting: the organiser hears the answer, and nothing else may change.
+//! Handles changes by an attendee: sends replies to the organizer, and rejects changes to the time
+//! or the organizer.
 
 use ical::tree::cst::IcalCst;
 
@@ -35,7 +36,7 @@ pub(super) fn stored(
             parts.push(recognised(item.part.0, owner.addresses, owner.stamp()));
         }
     }
-    // a date that a guest removes is declined
+    // Removing an instance declines it.
     if let (Some(before), Some(series)) = (old.and_then(Meeting::series), new.series()) {
         let excluded = series.timing.excluded.iter();
         let removed =
@@ -68,10 +69,13 @@ fn is_first_answer(old: &Meeting<'_>, new: &Meeting<'_>, owner: Owner<'_>) -> bo
         && own(old) == own(new)
 }
 
-/// Keeps the organiser's SEQUENCE. Some programs raise it when a guest saves, and what the organiser sends next would look old. Keeps an
-/// answer that the program has not seen, too: the organiser has it. `None` if all is right.
+/// Restores the scheduling state that an attendee's client must not overwrite. Returns `None` if no
+/// change is needed.
 ///
-/// The organizer's DTSTAMP is kept for the same reason as SEQUENCE, and the EXDATEs that the attendee has added are recorded.
+/// The organizer's SEQUENCE and DTSTAMP are kept because some clients advance them on every save,
+/// which would make the organizer's next update look stale. A reply that the client has not seen is
+/// kept because the organizer has already received it. The EXDATEs that the attendee has added are
+/// recorded.
 fn mend(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'_>) -> Option<Vec<u8>> {
     let before = |item: &Item<'_>| Some(old?.counterpart(item.id)?.sequence);
     let raised = |item: &&Item<'_>| before(item).is_some_and(|before| item.sequence > before);
@@ -127,17 +131,18 @@ fn attendee_exdates(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'
     own.take(state::MAX_EXCLUDED).collect()
 }
 
-/// Most single dates that one message declines.
+/// The maximum number of instances that one message declines.
 const MAX_DECLINED: usize = 100;
 
-/// A meeting that a guest removes is declined, if there was ever an answer.
+/// Declines a meeting that the attendee removes, unless the attendee never replied or has already
+/// declined.
 pub(super) fn removed(old: &Meeting<'_>, owner: Owner<'_>) -> Vec<Outgoing> {
     let open = ["NEEDS-ACTION", "DECLINED"];
     let is_promised = |item: &&Item<'_>| {
         !item.is_cancelled && answer(item, owner).is_some_and(|answer| !open.contains(&&*answer))
     };
     let promised = old.items.iter().filter(is_promised);
-    // the series says it for all of its dates
+    // The master component covers all instances.
     let series = old.series().filter(is_promised);
     let parts = match series {
         Some(series) => vec![declined(series.part.0, owner)],
@@ -146,7 +151,7 @@ pub(super) fn removed(old: &Meeting<'_>, owner: Owner<'_>) -> Vec<Outgoing> {
     reply(old, parts, owner)
 }
 
-/// Whether a guest gave an item another time than the organiser.
+/// Returns whether the attendee has changed the time that the organizer set for a component.
 fn is_moved(old: &Meeting<'_>, item: &Item<'_>) -> bool {
     match (old.counterpart(item.id), item.id) {
         (Some(series), Some(id)) if series.id.is_none() => item.timing.is_moved(id, &series.timing),
@@ -155,7 +160,7 @@ fn is_moved(old: &Meeting<'_>, item: &Item<'_>) -> bool {
     }
 }
 
-/// What the owner said to an item, in capitals; `None` if not invited.
+/// Returns the owner's PARTSTAT in upper case, or `None` if the owner is not an attendee.
 fn answer(item: &Item<'_>, owner: Owner<'_>) -> Option<String> {
     let line = item.guest(owner.addresses)?;
     let status = line.parameter("PARTSTAT").map(|status| status.trim().to_ascii_uppercase());
@@ -170,7 +175,8 @@ fn declined<'c>(part: &IcalCst<'c>, owner: Owner<'_>) -> IcalCst<'c> {
     part
 }
 
-/// The answer, if the organiser still wants to know it, and if no program sends it by itself.
+/// Builds the REPLY. No message is sent if the meeting is over or if the server is not the
+/// scheduling agent.
 fn reply(meeting: &Meeting<'_>, parts: Vec<IcalCst<'_>>, owner: Owner<'_>) -> Vec<Outgoing> {
     let organizer = meeting.items.iter().find_map(|item| item.part.first("ORGANIZER"));
     let guest = meeting.items.iter().find_map(|item| item.guest(owner.addresses));

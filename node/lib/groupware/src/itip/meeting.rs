@@ -1,4 +1,5 @@
-//! A meeting as its people see it: what matters of each date, so that two versions can be compared by meaning and not by text.
+//! The scheduling-relevant content of a meeting, so that two versions can be compared semantically
+//! rather than as text.
 
 use ical::tree::cst::IcalItem;
 
@@ -12,15 +13,15 @@ use crate::{
     zones::Zones,
 };
 
-/// Lines that guests want to hear of when they change, besides time and place.
+/// The properties, other than time and location, whose changes are sent to attendees.
 const TEXTS: [&str; 6] = ["SUMMARY", "DESCRIPTION", "URL", "CONFERENCE", "ATTACH", "STATUS"];
 
-/// The series, or an exception of it.
+/// The master component or an override.
 pub(super) struct Item<'c> {
     pub(super) part: Component<'c>,
-    /// Where it stands in the object.
+    /// The position of the component in the object.
     pub(super) at: usize,
-    /// The moment of the date that it replaces; `None` for the series.
+    /// The recurrence ID as a UTC instant, or `None` for the master component.
     pub(super) id: Option<i64>,
     pub(super) timing: Timing,
     pub(super) place: String,
@@ -30,24 +31,25 @@ pub(super) struct Item<'c> {
 }
 
 impl Item<'_> {
-    /// Whether it takes place at another time.
+    /// Returns whether the two components take place at different times.
     pub(super) fn moves(&self, other: &Self) -> bool {
         self.timing.is_other(&other.timing)
     }
 
-    /// Whether guests see no difference. Dates that were taken out of a series are told apart.
+    /// Returns whether attendees would see no difference. Excluded instances are not compared here.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         !self.moves(other) && self.place == other.place && self.texts == other.texts
     }
 
-    /// Whether guests see no difference between an exception and the date of the series that it replaces.
+    /// Returns whether attendees would see no difference between this override and the instance
+    /// that it replaces.
     pub(super) fn is_regular(&self, series: &Self) -> bool {
         self.id.is_some_and(|id| !self.timing.is_moved(id, &series.timing))
             && self.place == series.place
             && self.texts == series.texts
     }
 
-    /// The line of a guest.
+    /// Returns the ATTENDEE property that has one of `addresses`.
     pub(super) fn guest(&self, addresses: &[String]) -> Option<Property<'_>> {
         people::guest(self.part, addresses)
     }
@@ -57,7 +59,7 @@ pub(super) struct Meeting<'c> {
     pub(super) calendar: &'c Calendar<'c>,
     pub(super) organizer: Option<String>,
     pub(super) items: Vec<Item<'c>>,
-    /// Beginning of the first and end of the last date.
+    /// The start of the first instance and the end of the last.
     pub(super) bounds: Option<(i64, i64)>,
 }
 
@@ -100,28 +102,29 @@ impl<'c> Meeting<'c> {
         Self { calendar, organizer, bounds: series.bounds(), items }
     }
 
-    /// The series itself, or the only date.
+    /// Returns the master component, which is the only component of a non-recurring event.
     pub(super) fn series(&self) -> Option<&Item<'c>> {
         self.items.iter().find(|item| item.id.is_none())
     }
 
-    /// What replaces the date at a moment.
+    /// Returns the override with the recurrence ID `id`.
     pub(super) fn exception(&self, id: i64) -> Option<&Item<'c>> {
         self.items.iter().find(|item| item.id == Some(id))
     }
 
-    /// What is known of an item of another version: the same date, or else the series that it comes from.
+    /// Returns the component that corresponds to one of another version: the override of the same
+    /// instance, or else the master component.
     pub(super) fn counterpart(&self, id: Option<i64>) -> Option<&Item<'c>> {
         id.and_then(|id| self.exception(id)).or_else(|| self.series())
     }
 
-    /// Whether another version differs in nothing but answers of guests.
+    /// Returns whether another version differs only in the participation status of attendees.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let has_same = |item: &Item<'_>, other: &Self| match other.counterpart(item.id) {
             Some(known) if known.id == item.id => {
                 known.is_like(item) && known.timing.excluded == item.timing.excluded
             }
-            // an exception that only somebody's answer has made
+            // This override exists only to record a reply.
             Some(series) => item.is_regular(series),
             None => false,
         };
@@ -130,7 +133,7 @@ impl<'c> Meeting<'c> {
             && super::guests(self.calendar) == super::guests(other.calendar)
     }
 
-    /// Whether nothing of it lies ahead: nobody wants to hear of it any more.
+    /// Returns whether all instances are in the past, in which case no messages are sent.
     pub(super) fn is_over(&self, now: i64) -> bool {
         self.bounds.is_some_and(|(_, last)| last < now)
     }
@@ -140,7 +143,7 @@ fn texts(part: Component<'_>) -> Vec<String> {
     let lines = part.properties().filter(|line| TEXTS.iter().any(|name| line.is(name)));
     let texts =
         lines.map(|line| format!("{}:{}", line.name().to_ascii_uppercase(), line.text().trim()));
-    // an event takes place unless it says otherwise
+    // CONFIRMED is the default status.
     let mut texts: Vec<_> =
         texts.filter(|text| text != "STATUS:CONFIRMED" && !text.ends_with(':')).collect();
     texts.sort();

@@ -1,4 +1,5 @@
-//! Objects as messages carry them, and lines about guests in objects that are stored.
+//! Builds the iCalendar objects of iTIP messages, and edits participants and overrides in stored
+//! objects.
 
 use std::borrow::Cow;
 
@@ -19,12 +20,15 @@ use crate::{
     zones::Zones,
 };
 
-/// Parameters between a program and its server, which are nobody else's business.
+/// The parameters that are private to a client and its server, and are removed from outgoing
+/// messages.
 const PRIVATE: [&str; 4] = ["SCHEDULE-AGENT", "SCHEDULE-STATUS", "SCHEDULE-FORCE-SEND", ANSWERED];
-/// When a guest's answer was written, so that an older one that comes later changes nothing.
+/// The parameter that records the DTSTAMP of an attendee's reply, so that an older reply that
+/// arrives later is ignored.
 pub(super) const ANSWERED: &str = "X-POSTHOUSE-ANSWERED";
 
-/// What a CANCEL and a REPLY tell of a date: enough to recognise it. Some programs ignore shorter ones.
+/// The properties that identify an instance in a CANCEL or REPLY. Some clients ignore messages with
+/// fewer properties.
 const RECOGNISED: [&str; 13] = [
     "UID",
     "DTSTART",
@@ -38,11 +42,11 @@ const RECOGNISED: [&str; 13] = [
     "RECURRENCE-ID",
     "RRULE",
     "COMMENT",
-    // who gets it keeps it from deputies
+    // The recipient needs CLASS to hide a private message from delegates.
     "CLASS",
 ];
 
-/// A whole object with these parts and the time zones that they need.
+/// Builds an iTIP object from `parts` and the time zones that they need.
 pub(super) fn object<'c>(
     calendar: &Calendar<'c>,
     method: Method,
@@ -59,7 +63,7 @@ pub(super) fn object<'c>(
     for item in &calendar.tree.items {
         let IcalItem::Component(part) = item else { continue };
         let name = Component(part).text("TZID").filter(|_| Component(part).is("VTIMEZONE"));
-        // our own rules for names that we know: some programs send wrong ones
+        // Known time zones get the server's definition, because some clients send incorrect ones.
         let is_needed =
             |name: &str| used.iter().any(|used| used == name) && zones.named(name).is_none();
         if name.is_some_and(|name| is_needed(name.trim())) {
@@ -72,7 +76,8 @@ pub(super) fn object<'c>(
     tree.to_bytes()
 }
 
-/// Lines of at most 75 octets that end as they have to, whatever the program wrote: relays refuse long ones.
+/// Refolds all lines to at most 75 octets with CRLF endings, whatever the client wrote. Relays
+/// reject long lines.
 fn tidy(tree: &mut IcalCst<'_>) {
     let lines = tree.items.iter_mut().filter_map(|item| match item {
         IcalItem::Prop(line) => Some(line),
@@ -90,7 +95,7 @@ fn tidy(tree: &mut IcalCst<'_>) {
     }
 }
 
-/// An item as its guests get it: without its owner's alarms.
+/// Returns a component as attendees receive it, without the owner's alarms.
 pub(super) fn invitation<'c>(part: &IcalCst<'c>, stamp: i64) -> IcalCst<'c> {
     let mut part = copy(part);
     part.items.retain(|item| match item {
@@ -101,7 +106,8 @@ pub(super) fn invitation<'c>(part: &IcalCst<'c>, stamp: i64) -> IcalCst<'c> {
         PRIVATE.iter().for_each(|name| put_parameter(line, name, ""));
     }
     part.put_whole("DTSTAMP", &[], &utc(stamp));
-    // Outlook takes a day for midnight to midnight without it
+    // Without this property, Outlook treats an all-day event as a timed event from midnight to
+    // midnight.
     let is_day =
         Component(&part).first("DTSTART").is_some_and(|line| line.value().trim().len() == 8);
     if is_day && Component(&part).is("VEVENT") {
@@ -110,7 +116,7 @@ pub(super) fn invitation<'c>(part: &IcalCst<'c>, stamp: i64) -> IcalCst<'c> {
     part
 }
 
-/// An item as a CANCEL or a REPLY has it, with the lines of these guests alone.
+/// Reduces a component to the form used in a CANCEL or REPLY, keeping only the given attendees.
 pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], stamp: i64) -> IcalCst<'c> {
     let mut part = invitation(part, stamp);
     part.items.retain(|item| match item {
@@ -126,7 +132,8 @@ pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], stamp: i64) 
     part
 }
 
-/// How a series writes its times: what names one of its dates has to look alike, or some programs do not find it.
+/// The format of the master component's DTSTART. RECURRENCE-ID and EXDATE must use the same format,
+/// or some clients do not find the instance.
 pub(crate) struct Form {
     pub(crate) start: When,
     zone: Option<String>,
@@ -147,7 +154,7 @@ impl Form {
         if self.is_all_day { zones.home().local(id) } else { self.start.clock.local(id, zones) }
     }
 
-    /// A line with a time of the series' clock.
+    /// Builds a property whose value is a local time in the master component's time zone.
     pub(crate) fn line(&self, name: &'static str, local: i64) -> IcalLine<'static> {
         let is_utc = self.start.clock == Clock::Utc;
         let value = written(local, self.start.day) + if is_utc { "Z" } else { "" };
@@ -161,7 +168,7 @@ impl Form {
     }
 }
 
-/// Takes dates out of a series, by their moments.
+/// Adds an EXDATE to the master component for each recurrence ID.
 pub(super) fn exclude(
     calendar: &Calendar<'_>,
     part: &mut IcalCst<'_>,
@@ -175,7 +182,8 @@ pub(super) fn exclude(
     }
 }
 
-/// Makes an exception for one date of a series out of the series. `None` if that has no beginning.
+/// Creates an override for one instance from the master component. Returns `None` if the master
+/// component has no DTSTART.
 pub(super) fn exception<'c>(
     calendar: &Calendar<'_>,
     series: &IcalCst<'c>,
@@ -200,7 +208,8 @@ pub(super) fn exception<'c>(
     Some(part)
 }
 
-/// Gives an exception the people of its series if it names none: each message has to say whom it is about.
+/// Copies ORGANIZER and ATTENDEE from the master component to an override that lacks them, because
+/// every message must name its participants.
 pub(crate) fn with_people<'c>(mut part: IcalCst<'c>, series: Option<&IcalCst<'c>>) -> IcalCst<'c> {
     for name in ["ORGANIZER", "ATTENDEE"] {
         if Component(&part).first(name).is_some() {
@@ -217,7 +226,7 @@ pub(crate) fn with_people<'c>(mut part: IcalCst<'c>, series: Option<&IcalCst<'c>
     part
 }
 
-/// Lines about the organiser and the guests.
+/// Returns the ORGANIZER and ATTENDEE lines.
 pub(super) fn people_lines<'t, 'c>(
     part: &'t mut IcalCst<'c>,
 ) -> impl Iterator<Item = &'t mut IcalLine<'c>> + use<'t, 'c> {
@@ -229,7 +238,7 @@ pub(super) fn people_lines<'t, 'c>(
     })
 }
 
-/// The part of an object at a place.
+/// Returns the component at `index`.
 pub(crate) fn part_at<'t, 'c>(tree: &'t mut IcalCst<'c>, at: usize) -> Option<&'t mut IcalCst<'c>> {
     match tree.items.get_mut(at) {
         Some(IcalItem::Component(part)) => Some(part),

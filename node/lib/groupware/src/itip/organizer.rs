@@ -1,4 +1,5 @@
-//! An organiser has changed a meeting: who has to hear of what.
+//! Handles changes by the organizer: determines which attendees receive which REQUEST and CANCEL
+//! messages.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -18,25 +19,27 @@ use crate::{
     people,
 };
 
-/// Most different messages of one change: guests who are invited to the same dates share one.
+/// The maximum number of distinct messages for one change. Attendees who are invited to the same
+/// instances share a message.
 pub(super) const MAX_MESSAGES: usize = 200;
-/// Most bytes of them: an event with long attachments has fewer.
+/// The maximum total size of those messages, which lowers their number for an event with large
+/// attachments.
 const MAX_BYTES: usize = 5 * MAX_SIZE;
-/// Most single dates that one message calls off: more than anybody wants to read. The next invitation tells of the rest.
+/// The maximum number of instances that one message cancels. The next REQUEST conveys the rest.
 const MAX_CALLED_OFF: usize = 100;
 
-/// For each guest, the items that name them.
+/// For each attendee, the indexes of the items that list the attendee.
 type Guests = BTreeMap<String, Vec<usize>>;
 
-/// What guests have to hear.
+/// A change that a group of attendees must be notified of.
 enum News<'a> {
-    /// Come to all of this; exceptions that do not name the guests are left out.
+    /// A REQUEST for the whole event, without the overrides that do not list these attendees.
     Whole(Vec<&'a Item<'a>>),
-    /// Come to these dates of a series.
+    /// A REQUEST for individual instances.
     Dates(Vec<&'a Item<'a>>),
-    /// Nothing of this takes place, or not with you.
+    /// A CANCEL for these components, which are cancelled or do not include the attendees any more.
     Off(Vec<&'a Item<'a>>),
-    /// These dates do not, by their moments.
+    /// A CANCEL for the instances with these recurrence IDs.
     DatesOff(Vec<i64>),
 }
 
@@ -59,8 +62,9 @@ pub(super) fn removed(old: &Meeting<'_>, owner: Owner<'_>) -> Result<Vec<Outgoin
     if old.is_over(owner.now) { Ok(Vec::new()) } else { messages(Some(old), None, owner) }
 }
 
-/// Raises SEQUENCE where time, place or rule are others, asks guests again where it is the time, and keeps answers that the program has
-/// not seen yet. Says whether anything had to be changed.
+/// Increments SEQUENCE if the time, location or recurrence rule has changed, resets PARTSTAT if the
+/// time has changed, and preserves replies that the client has not seen. Returns whether the object
+/// was modified.
 fn mend(
     old: Option<&Meeting<'_>>,
     new: &Meeting<'_>,
@@ -80,8 +84,9 @@ fn mend(
         let answers: HashMap<String, Property<'_>> = (before.part.all("ATTENDEE"))
             .filter_map(|line| Some((people::address(line)?, line)))
             .collect();
-        // never lower than before, or guests would take it for something old; nor than what calls the event off for those who are left
-        // out, or they could not be invited again
+        // SEQUENCE must not decrease, or attendees would treat the update as stale. It must also
+        // keep up with the CANCEL that removed attendees receive, or they could not be invited
+        // again.
         let is_other =
             moves || item.place != before.place || answers.keys().any(|one| !named.contains(one));
         // The CANCEL carried the next SEQUENCE, so the REQUEST that revokes it must not have a lower one.
@@ -103,7 +108,7 @@ fn mend(
             let answer = known
                 .parameter("PARTSTAT")
                 .filter(|answer| !answer.eq_ignore_ascii_case("NEEDS-ACTION"));
-            // a program that saves an older copy does not take back what a guest has said since
+            // A client that saves a stale copy must not revert a newer reply.
             let answered = known.parameter(ANSWERED);
             let is_unseen = answered.is_some() && answered != Property(line).parameter(ANSWERED);
             match answer {
@@ -128,7 +133,7 @@ fn part_people(item: &Item<'_>) -> HashSet<String> {
     item.part.all("ATTENDEE").filter_map(people::address).collect()
 }
 
-/// The guests of a meeting whom we write to.
+/// Returns the attendees for whom the server is the scheduling agent.
 fn guests(meeting: &Meeting<'_>, owner: Owner<'_>) -> Guests {
     let mut guests = Guests::new();
     let series: Vec<Property<'_>> =
@@ -136,7 +141,7 @@ fn guests(meeting: &Meeting<'_>, owner: Owner<'_>) -> Guests {
     for (index, item) in meeting.items.iter().enumerate() {
         let mut lines: Vec<Property<'_>> = item.part.all("ATTENDEE").collect();
         if lines.is_empty() {
-            // an exception that names nobody is for all
+            // An override without attendees inherits those of the master component.
             lines.clone_from(&series);
         }
         for line in lines.into_iter().filter(|line| is_ours(*line)) {
@@ -152,7 +157,8 @@ fn guests(meeting: &Meeting<'_>, owner: Owner<'_>) -> Guests {
     guests
 }
 
-/// Messages for everybody who was invited, or is now: those who are invited to the same share one.
+/// Builds the messages for all former and current attendees. Attendees of the same instances share
+/// a message.
 fn messages(
     old: Option<&Meeting<'_>>,
     new: New<'_>,
@@ -161,7 +167,7 @@ fn messages(
     let new_meeting = new.map(|(new, _)| new);
     let before = old.map(|old| guests(old, owner)).unwrap_or_default();
     let after = new_meeting.map(|new| guests(new, owner)).unwrap_or_default();
-    // who is still there, but gets mail from somebody else, does not hear from us
+    // An attendee who remains but has another scheduling agent gets no message from the server.
     let others: HashSet<String> = (new_meeting.iter().flat_map(|new| &new.items))
         .flat_map(|item| item.part.all("ATTENDEE").filter(|line| !is_ours(*line)))
         .filter_map(people::address)
@@ -189,13 +195,13 @@ fn messages(
     Ok(messages)
 }
 
-/// The new version, and its text with our changes.
+/// The new version of the meeting, and its calendar object with the server's changes.
 type New<'a> = Option<(&'a Meeting<'a>, &'a Calendar<'a>)>;
 
-/// What some guests are invited to, without what is cancelled.
+/// The components to which a group of attendees is invited, without cancelled ones.
 struct Invited<'a> {
     items: Vec<&'a Item<'a>>,
-    /// Moments of dates that do not take place for them.
+    /// The recurrence IDs of the instances that do not take place for these attendees.
     out: HashSet<i64>,
 }
 
@@ -216,7 +222,7 @@ impl<'a> Invited<'a> {
     }
 }
 
-/// What guests have to hear who were invited to something, and now are to something else.
+/// Returns the updates for attendees whose invitation changes from `was` to `is`.
 fn news<'a>(was: &Invited<'a>, is: &Invited<'a>, now: i64) -> Vec<News<'a>> {
     let before: HashMap<Option<i64>, &Item<'_>> =
         was.items.iter().map(|item| (item.id, *item)).collect();
@@ -239,7 +245,8 @@ fn news<'a>(was: &Invited<'a>, is: &Invited<'a>, now: i64) -> Vec<News<'a>> {
             vec![News::DatesOff(off.collect()), News::Dates(changed().collect())]
         }
         (Some(before), Some(series)) => {
-            // what was out and is in again can only be told with the whole series; programs forget what is long over
+            // Only a REQUEST for the whole event can restore an excluded instance. Past instances
+            // are ignored because clients discard old ones.
             let mut were_out = was.out.iter().copied().chain(gone()).filter(|id| *id >= now);
             if were_out.any(|id| !is.out.contains(&id)) || !before.is_like(series) {
                 return vec![News::Whole(is.items.clone())];
@@ -263,7 +270,7 @@ fn message(
         News::Whole(items) => (Method::Request, invite(new?, &items, owner)?),
         News::Dates(items) => (Method::Request, invite(new?, &items, owner)?),
         News::Off(items) => {
-            // the series says it for all of its dates
+            // The master component covers all instances.
             let series = items.iter().find(|item| item.id.is_none()).copied();
             let items = series.map_or(items, |series| vec![series]);
             (Method::Cancel, cancel(old?, &items, &[], to, owner)?)
@@ -276,7 +283,7 @@ fn message(
     Some(Outgoing { method, is_update: true, from, by: None, to: to.to_vec(), object })
 }
 
-/// The text of an invitation to some items; `None` if there are none.
+/// Builds a REQUEST object for `items`, or returns `None` if there are none.
 fn invite(
     (new, changed): (&Meeting<'_>, &Calendar<'_>),
     items: &[&Item<'_>],
@@ -292,7 +299,7 @@ fn invite(
     for item in items {
         let mut part = with_people(invitation(part(item)?, owner.stamp()), series);
         if item.id.is_none() {
-            // exceptions that are not for these guests
+            // Overrides that do not include these attendees become EXDATEs.
             let others = new.items.iter().filter_map(|item| item.id);
             exclude(changed, &mut part, others.filter(|id| !named.contains(id)), owner.zones);
         }
@@ -301,7 +308,8 @@ fn invite(
     (!parts.is_empty()).then(|| object(changed, Method::Request, parts, owner.zones, owner.now))
 }
 
-/// The text that calls off whole items, or single dates of a series; `None` if there are none.
+/// Builds a CANCEL object for whole components or individual instances, or returns `None` if there
+/// are none.
 fn cancel(
     old: &Meeting<'_>,
     items: &[&Item<'_>],
@@ -330,7 +338,7 @@ fn cancel(
     (!off.is_empty()).then(|| object(old.calendar, Method::Cancel, off, owner.zones, owner.now))
 }
 
-/// SEQUENCE of an item, and what guests have to know of it to recognise it.
+/// Returns the SEQUENCE of an item, and the minimal component by which attendees identify it.
 fn known<'c>(
     item: &Item<'c>,
     series: Option<&IcalCst<'c>>,

@@ -107,7 +107,7 @@ fn settings(item: &Item<'_>, owner: Owner<'_>) -> impl PartialEq + use<> {
 
 /// Recreates, from the updated master component, the overrides that exist only to hold the attendee's settings for one instance.
 ///
-/// `new` is the message without alarms. The instances for which `is_replaced` holds are skipped.
+/// `new` is the message without alarms. The instances for which `is_replaced_draft` holds are skipped.
 pub(super) fn overrides(
     (message, new): (&Meeting<'_>, &Calendar<'_>),
     stored: &Meeting<'_>,

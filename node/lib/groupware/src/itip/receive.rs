@@ -1,4 +1,5 @@
-//! A message about a meeting has arrived: what it changes in the calendar, in whatever order such messages come, and however often.
+//! Applies incoming iTIP messages to a calendar. Messages may arrive in any order and more than
+//! once.
 
 use ical::tree::cst::{IcalCst, IcalItem};
 
@@ -16,52 +17,54 @@ use crate::{
     when::{read, utc},
 };
 
-/// What became of a message.
+/// The result of processing an incoming message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Received {
-    /// Something has to be stored.
+    /// The calendar must be updated.
     Store {
-        /// In place of the present object, or as a new one.
+        /// The object to store, which replaces the existing one if there is one.
         object: Vec<u8>,
-        /// Nothing but answers of guests has changed: `Schedule-Tag` stays the same (RFC 6638 §3.2.10), so that a phone which has
-        /// not seen them yet can save.
+        /// Whether only the participation status of attendees has changed. `Schedule-Tag` then
+        /// stays the same (RFC 6638 §3.2.10), so a client that has not seen the replies can still
+        /// save.
         only_answers: bool,
     },
-    /// Nothing changes.
+    /// The calendar is unchanged.
     Nothing(Ignored),
 }
 
-/// Why a message changes nothing: for the log, and for whoever asks why nothing happened.
+/// The reason why a message has no effect, for logging and troubleshooting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Ignored {
-    /// It only informs, or proposes something.
+    /// The method only informs or proposes, as PUBLISH and COUNTER do.
     #[error("This kind of message is only shown.")]
     OnlyShown,
-    /// No event is in it.
     #[error("There is no event in the message, or it has no UID.")]
     NoEvent,
-    /// Somebody else sent it.
     #[error("It was not sent by the organiser of the event.")]
     NotTheOrganizer,
-    /// Somebody answers who was not asked.
+    /// The reply comes from an address that is not an attendee.
     #[error("The answer comes from somebody who is not invited.")]
     NotInvited,
-    /// There is nothing that it could be about.
+    /// The event or instance is not in the calendar.
     #[error("The event is not in the calendar.")]
     Unknown,
-    /// Something newer came before it.
+    /// A newer message has already been applied.
     #[error("The calendar has a newer version of the event already.")]
     Older,
-    /// It came before, or says what is known.
+    /// The message is a duplicate or changes nothing.
     #[error("The calendar says the same already.")]
     Same,
-    /// No room for another exception.
+    /// The object has reached its limit of overrides.
     #[error("The event has more exceptions than a calendar can keep.")]
     TooMany,
 }
 
-/// What a message changes. `stored` is the owner's object with the same UID; `sender` is the address of the mail's From, which must be
-/// proven (DMARC). Whether a calendar can keep the new object, [`facts`](crate::facts()) says as for any other.
+/// Applies an iTIP message to `stored`, the owner's object with the same UID.
+///
+/// `sender` is the From address of the email, which must be authenticated (DMARC). The caller
+/// validates the resulting object with [`extract_metadata`](crate::extract_metadata()), like any
+/// other.
 pub fn receive(
     message: &Calendar<'_>,
     stored: Option<&Calendar<'_>>,
@@ -94,7 +97,8 @@ pub fn receive(
     }
 }
 
-/// Whether the organiser, or somebody in the organiser's name, has sent it; and whether it is still the same organiser.
+/// Returns whether the sender is the organizer or the organizer's delegate, and the organizer is
+/// unchanged.
 fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender: &str) -> bool {
     let organizer = meeting.organizer.as_deref();
     let line = meeting.items.iter().find_map(|item| item.part.first("ORGANIZER"));
@@ -107,21 +111,22 @@ fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender
             by.strip_prefix("mailto:").unwrap_or(&by) == sender
         })
     };
-    // what is in the calendar already is changed only by whom it names itself
+    // A delegate can change a stored event only if the stored event also names that delegate.
     let acts_for = names_sender(line) && known.is_none_or(names_sender);
     let is_same = stored.is_none_or(|stored| stored.organizer.as_deref() == organizer);
     let domain = |address: &str| address.rsplit_once('@').map(|(_, domain)| domain.to_owned());
-    // whoever says to act for the organiser has to be of the same house
+    // A sender who claims to act for the organizer must be in the organizer's domain.
     let is_near = || organizer.and_then(domain).is_some_and(|house| domain(sender) == Some(house));
     is_same && (organizer == Some(sender) || (acts_for && is_near()))
 }
 
-/// When a version was made: SEQUENCE, then DTSTAMP.
+/// Returns the key that orders versions: SEQUENCE, then DTSTAMP.
 fn age(item: &Item<'_>) -> (i64, String) {
     (item.sequence, stamp(item.part))
 }
 
-/// DTSTAMP in one form, so that its text can be compared; empty if there is none.
+/// Returns DTSTAMP in a canonical form that can be compared as text, or an empty string if there is
+/// none.
 pub(super) fn stamp(part: Component<'_>) -> String {
     let stamp = part.first("DTSTAMP").and_then(|line| read(&line.value()));
     stamp.map(|(at, ..)| utc(at)).unwrap_or_default()
@@ -162,7 +167,7 @@ fn request(
     sender: &str,
     owner: Owner<'_>,
 ) -> Result<Vec<u8>, Ignored> {
-    // the owner's own events come back when a mailing list is invited
+    // The owner's own invitation comes back when a mailing list is invited.
     if owner.is(message.organizer.as_ref()) {
         return Err(Ignored::Same);
     }
@@ -172,7 +177,7 @@ fn request(
     let mut new = message.calendar.editable();
     for item in &mut new.tree.items {
         if let IcalItem::Component(part) = item {
-            // nobody sets alarms for others
+            // An organizer cannot set alarms for attendees.
             part.items.retain(|item| match item {
                 IcalItem::Component(inner) => !Component(inner).is("VALARM"),
                 _ => true,
@@ -180,7 +185,7 @@ fn request(
         }
     }
     let Some(stored) = stored else {
-        // whatever the organiser hopes, nobody has answered yet
+        // The attendee has not replied yet, whatever status the organizer has sent.
         let parts = new.tree.items.iter_mut().filter_map(|item| match item {
             IcalItem::Component(part) => Some(part),
             _ => None,
@@ -202,7 +207,7 @@ fn request(
             let sent = stamp(series.part);
             let keeps_ties = !sent.is_empty() && before.is_none_or(|old| stamp(old.part) != sent);
             let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
-            // exceptions that were sent after this version of the series stay
+            // Overrides that were sent after this version of the master component are kept.
             let later = stored.items.iter().filter(|item| {
                 item.id.is_some_and(|id| {
                     is_later(stamp(item.part))
@@ -240,7 +245,7 @@ fn request(
             personal::keep_private(&mut new, stored);
             Ok(finished(new, message, Some(stored), owner))
         }
-        // single dates of a series, whose other dates the calendar has
+        // The message updates individual instances, and the rest of the stored object is kept.
         (None, series) => {
             let mut changed = stored.calendar.editable();
             let mut is_older = true;
@@ -273,7 +278,7 @@ fn request(
     }
 }
 
-/// The text that is stored: no message any more, and with all of its time zones.
+/// Returns the data to store: without METHOD, and with all required time zones.
 fn finished(
     mut calendar: Calendar<'_>,
     message: &Meeting<'_>,
@@ -283,11 +288,11 @@ fn finished(
     state::record_received(&mut calendar, stored.map(|stored| stored.calendar), message.calendar);
     calendar.tree.drop("METHOD");
     owner.zones.complete(&mut calendar.tree, owner.now);
-    // without what may stand around it in a mail
+    // Any text around the VCALENDAR in the email is dropped.
     calendar.tree.to_bytes()
 }
 
-/// Sets the owner's answer.
+/// Sets the owner's participation status.
 pub(super) fn say(part: &mut IcalCst<'_>, answer: &str, owner: Owner<'_>) {
     for line in people_lines(part) {
         let mine = Property(line);
@@ -311,7 +316,8 @@ fn cancel(
     let mut is_older = true;
     for item in &message.items {
         let known = item.id.and_then(|id| stored.exception(id));
-        // Exchange numbers single dates apart from their series, so that only the time tells which is newer
+        // Exchange keeps a separate SEQUENCE for each instance, so only DTSTAMP can order an
+        // instance against the master component.
         let numbered = known.filter(|known| !is_derived(known, stored.series()));
         let is_stale = match (item.id, numbered, stored.series()) {
             (Some(_), None, Some(series)) => {
@@ -351,7 +357,8 @@ fn cancel(
     if is_older { Err(Ignored::Older) } else { Ok(changed.to_bytes()) }
 }
 
-/// Marks an item as called off. It stays, since people look for it.
+/// Marks a component as cancelled. The component stays in the calendar so that the user can still
+/// find it.
 fn off(part: &mut IcalCst<'_>, message: &Item<'_>) {
     part.put("STATUS", "CANCELLED");
     part.put("TRANSP", "TRANSPARENT");
@@ -361,7 +368,7 @@ fn off(part: &mut IcalCst<'_>, message: &Item<'_>) {
     }
 }
 
-/// What guests can answer.
+/// The PARTSTAT values that are accepted in a reply.
 const ANSWERS: [&str; 6] =
     ["ACCEPTED", "DECLINED", "TENTATIVE", "DELEGATED", "COMPLETED", "IN-PROCESS"];
 
@@ -372,7 +379,7 @@ fn reply(
     owner: Owner<'_>,
 ) -> Result<Vec<u8>, Ignored> {
     let stored = stored.ok_or(Ignored::Unknown)?;
-    // Exchange leaves out the organiser: then UID and guest have to do
+    // Exchange omits ORGANIZER from replies, so the UID and the attendee must suffice.
     if !owner.is(stored.organizer.as_ref()) {
         return Err(Ignored::NotTheOrganizer);
     }
@@ -407,7 +414,8 @@ fn reply(
             places = vec![changed.tree.items.len()];
             changed.tree.items.push(part);
         } else if item.id.is_none() {
-            // who comes to the series also comes to dates that were moved, unless there is another answer for them
+            // A reply for the master component also applies to the overrides that have no reply of
+            // their own.
             let is_open = |line: Property<'_>| line.has("PARTSTAT", "NEEDS-ACTION");
             let others = stored.items.iter().filter(|item| item.id.is_some());
             places.extend(
@@ -429,8 +437,9 @@ fn reply(
     ignored.map_or(Ok(changed.to_bytes()), Err)
 }
 
-/// Returns the value of [`ANSWERED`] for a reply: its DTSTAMP, with a suffix if it changes a reply from the same second. The value must change
-/// whenever the status does, because it shows whether the organizer's client has seen the reply.
+/// Returns the value of [`REPLY_STAMP`] for a reply: its DTSTAMP, with a suffix if it changes a
+/// reply from the same second. The value must change whenever the status does, because it shows
+/// whether the organizer's client has seen the reply.
 fn reply_version(reply: &Item<'_>, asked: Property<'_>, status: &str) -> String {
     let (stamp, recorded) = (stamp(reply.part), asked.parameter(ANSWERED).unwrap_or_default());
     if stamp.is_empty() || !recorded.starts_with(&stamp) {
@@ -442,7 +451,8 @@ fn reply_version(reply: &Item<'_>, asked: Property<'_>, status: &str) -> String 
     }
 }
 
-/// Whether a guest has answered again since, or has answered to an earlier time.
+/// Returns whether the attendee has sent a newer reply, or this reply refers to the event before it
+/// was rescheduled.
 fn is_outdated(answer: &Item<'_>, known: &Item<'_>, asked: Property<'_>) -> bool {
     let start = answer.timing.start;
     let is_other_time = match answer.id {
@@ -451,7 +461,7 @@ fn is_outdated(answer: &Item<'_>, known: &Item<'_>, asked: Property<'_>) -> bool
     };
     // A reply for the series does not supersede an earlier reply for one instance.
     let recorded = asked.parameter(ANSWERED).filter(|_| answer.id == known.id).unwrap_or_default();
-    // SEQUENCE alone says nothing, since some programs raise it each time they save
+    // SEQUENCE alone is not conclusive, because some clients increment it on every save.
     stamp(answer.part).as_str() < recorded.split('-').next().unwrap_or_default()
         || (answer.sequence < known.sequence && is_other_time)
 }

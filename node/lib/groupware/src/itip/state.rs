@@ -21,7 +21,8 @@ const RECEIVED: &str = "X-POSTHOUSE-RECEIVED";
 const EXCLUDED: &str = "X-POSTHOUSE-ATTENDEE-EXDATE";
 /// The maximum number of digests in [`RECEIVED`].
 const MAX_RECEIVED: usize = 32;
-/// The maximum number of [`EXCLUDED`] properties. Each one is checked against the recurrence rule at every update.
+/// The maximum number of [`ATTENDEE_EXDATE`] properties. Each one is checked against the recurrence
+/// rule at every update.
 pub(super) const MAX_EXCLUDED: usize = 1_000;
 
 /// Returns the DTSTAMP for the next messages about `stored`, which is later than that of every earlier message.

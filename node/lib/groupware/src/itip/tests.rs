@@ -11,7 +11,7 @@ fn at(text: &str) -> i64 {
     read(text).unwrap().0
 }
 
-/// Runs something as one of the people, on the first of May.
+/// Runs a closure as the user with `address`, with the clock set to 1 May 2026.
 fn with<T>(address: &str, run: impl FnOnce(Owner<'_>) -> T) -> T {
     let (addresses, zones) = ([address.to_owned()], Zones::default().at("Europe/Berlin").unwrap());
     run(Owner { addresses: &addresses, zones: &zones, now: at("20260501T000000"), previous: None })
@@ -24,7 +24,7 @@ fn object(parts: &[String]) -> String {
     )
 }
 
-/// An event of Anna's with these guests.
+/// Returns an event that Anna organises, with the given attendees.
 fn event(lines: &str, guests: &[&str]) -> String {
     let guests = guests
         .iter()
@@ -46,7 +46,7 @@ fn store(old: Option<&str>, new: &str, who: &str) -> Result<Scheduled, Refused> 
     with(who, |owner| stored(old.as_ref(), &new, owner))
 }
 
-/// Messages in short: what, to whom, and for which dates.
+/// Summarises each message by its method, recipients and instances.
 fn told(messages: &[Outgoing]) -> Vec<String> {
     let short = |message: &Outgoing| {
         let calendar = Calendar::parse(&message.object).unwrap();
@@ -214,9 +214,9 @@ fn sequence_rises_with_time_place_and_rule_only() {
             "NEEDS-ACTION",
         ),
         (whole.replace("Team", "Tea"), "", "ACCEPTED"),
-        // a program that has not seen the answer yet
+        // The client has not seen the reply yet.
         (whole.replace("ACCEPTED:mailto:ben", "NEEDS-ACTION:mailto:ben"), "", "ACCEPTED"),
-        // the same moment, said otherwise
+        // The start is the same instant in another time zone.
         (
             whole.replace(
                 "DTSTART;TZID=Europe/Berlin:20260504T090000",
@@ -302,7 +302,7 @@ fn a_guest_answers_and_moves_nothing() {
     assert_eq!(remove(&whole, ANNA, true), ["CANCEL to ben@example.org cara@example.net: all"]);
 }
 
-/// What Ben's calendar has after messages of Anna's have come in some order.
+/// Returns the instances in Ben's calendar after Anna's messages arrive in the given order.
 fn after(messages: &[&[u8]]) -> String {
     let mut known: Option<Vec<u8>> = None;
     for message in messages {
@@ -348,7 +348,7 @@ fn messages_may_come_in_any_order_and_twice() {
     assert_eq!(after(&[invitation, later, off]), expected);
     assert_eq!(after(&[invitation, off, later]), expected);
     assert_eq!(after(&[invitation, invitation, later, off, later, invitation, off]), expected);
-    // the first date that is heard of is a single one
+    // The first message to arrive is an override.
     assert_eq!(after(&[later, invitation, off]), expected);
 }
 
@@ -437,7 +437,7 @@ fn answers_are_written_beside_the_guest() {
             Received::Nothing(why) => Err(why),
         }
     };
-    // Exchange leaves out the organiser
+    // Exchange omits ORGANIZER.
     let start = "DTSTART:20260504T070000Z";
     let yes = answer(start, BEN, "ACCEPTED", "20260502T000000Z");
     let accepted = get(&whole, &yes, BEN).unwrap();
@@ -472,7 +472,7 @@ fn answers_are_written_beside_the_guest() {
         .collect();
     assert_eq!(answers, ["NEEDS-ACTION", "DECLINED"]);
     assert!(text.contains("RECURRENCE-ID;TZID=Europe/Berlin:20260518T090000"), "{text}");
-    // and the other guests hear nothing of it
+    // The other attendees are not notified.
     let scheduled = store(Some(&accepted), &text, ANNA).unwrap();
     assert_eq!(told(&scheduled.messages), Vec::<String>::new());
 }
@@ -489,7 +489,7 @@ fn a_button_answers_for_all_dates_or_one() {
         let text = String::from_utf8(text).unwrap();
         assert_eq!(told(&store(Some(&whole), &text, BEN).unwrap().messages), [expected]);
     }
-    // who got the invitation through a mailing list
+    // Cara received the invitation through a mailing list.
     let text = with(CARA, |owner| answered(&calendar, owner, Answer::Accepted, None)).unwrap();
     let text = String::from_utf8(text).unwrap();
     let expected = ["REPLY to anna@example.org: all ACCEPTED"];

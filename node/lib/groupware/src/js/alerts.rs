@@ -1,4 +1,5 @@
-//! Alarms, with their positions for keys.
+//! Converts between VALARM components and JSCalendar alerts. The key of an alert is the position of
+//! its component.
 
 use ical::tree::cst::{IcalCst, IcalItem};
 use serde_json::{Map, Value, json};
@@ -26,7 +27,7 @@ fn offset((days, seconds): (i64, i64)) -> String {
 }
 
 fn alert(alarm: Component<'_>) -> Option<Value> {
-    // Apple's programs say so that there is none
+    // Apple clients write `ACTION:NONE` to indicate that there is no alarm.
     let line = alarm.first("TRIGGER").filter(|_| !alarm.says("ACTION", "NONE"))?;
     let trigger = match duration(&line.value()) {
         Some(before) => {

@@ -1,4 +1,5 @@
-//! Cards. They are read and changed as version 4, and keep the version that they have.
+//! Converts between vCard and JSContact. Cards are read and edited as vCard 4, and keep their
+//! stored version.
 
 use std::collections::{HashMap, HashSet};
 
@@ -24,13 +25,13 @@ use crate::{
     when::utc,
 };
 
-/// Properties that have lines of their own, or are the server's.
+/// The JSContact properties that map to vCard properties or are set by the server.
 #[rustfmt::skip]
 const KNOWN: &[&str] = &[
     "@type", "version", "id", "addressBookIds", "uid", "updated", "prodId", "kind", "name", "members", "keywords", "nicknames",
     "organizations", "titles", "emails", "phones", "addresses", "anniversaries", "links", "onlineServices", "notes", "media",
 ];
-/// Programs write it before a UID or not, and mean the same.
+/// Clients write a UID with or without this prefix, and both forms are equivalent.
 const URN: &str = "urn:uuid:";
 const KINDS: Pairs = &[
     ("individual", "individual"),
@@ -48,7 +49,7 @@ fn lines<'t, 'c>(tree: &'t mut IcalCst<'c>) -> impl Iterator<Item = &'t mut Ical
     })
 }
 
-/// Its lines, of version 3 or 4.
+/// Returns the card's lines in vCard 3 or 4, converting an older version to vCard 3.
 fn modern<'c>(card: &'c Card<'_>) -> IcalCst<'c> {
     let converted = card.version().is_none().then(|| card.in_version(Version::Three));
     let converted = converted.and_then(|text| Some(IcalCst::parse(&text).ok()?.into_static()));
@@ -59,7 +60,7 @@ fn plain_uid(uid: &str) -> &str {
     uid.trim().strip_prefix(URN).unwrap_or(uid.trim())
 }
 
-/// A card as a record.
+/// Converts a card to a JSContact record.
 pub fn card(card: &Card<'_>) -> Value {
     let mut tree = modern(card);
     if card.version() != Some(Version::Four) {
@@ -83,7 +84,7 @@ pub fn card(card: &Card<'_>) -> Value {
     record
 }
 
-/// The text of a new card: of version 3, which each program understands.
+/// Creates a card from a record. New cards use vCard 3, which every client supports.
 pub fn new_card(uid: &str, wanted: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
     let mut tree = IcalCst::empty("VCARD");
     for (name, value) in [("VERSION", "3.0"), ("UID", &escaped(uid)), ("FN", ""), ("N", ";;;;")] {
@@ -93,7 +94,7 @@ pub fn new_card(uid: &str, wanted: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
     changed_card(&about("uid", Card::parse(&text).map_err(|_| "cannot be written"))?, wanted, now)
 }
 
-/// The text that reads as this record.
+/// Returns the stored card, updated to match the record `new`.
 pub fn changed_card(stored: &Card<'_>, new: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
     let (old, mut tree) = (card(stored), modern(stored));
     let is_three = stored.version() != Some(Version::Four);
@@ -134,7 +135,7 @@ fn write_name(tree: &mut IcalCst<'_>, old: &Value, new: &Value) -> Fit {
     if old["name"]["components"] != name["components"] {
         put(tree, "N", &joined(&name["components"], NAME)?);
     }
-    // a card has to be called something
+    // FN is mandatory, so it falls back to other properties.
     let said = list(&name["components"])?.iter().filter(|one| one["kind"] != "separator");
     let said = said.filter_map(|one| one["value"].as_str()).collect::<Vec<_>>().join(" ");
     let first =

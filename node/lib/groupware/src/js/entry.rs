@@ -1,4 +1,5 @@
-//! An event, a task or a note as a whole, and the single dates of an event.
+//! Converts an event, task or note, and the individual instances of an event, to and from
+//! JSCalendar.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -24,31 +25,31 @@ use crate::{
     zones::Zones,
 };
 
-/// A component, with its place among the items of the calendar.
+/// A component and its position in the calendar object.
 pub(super) type Part<'c> = (usize, Component<'c>);
 
-/// An object of a calendar, ready to be read and changed as JSON.
+/// A calendar object that can be read and updated as JSCalendar.
 pub struct Entry<'c> {
     pub(super) calendar: &'c Calendar<'c>,
     pub(super) reader: Reader<'c>,
     pub(super) series: Series<'c>,
-    /// The series; for who is invited to single dates only, the first of those.
+    /// The master component, or the first override if the user is invited only to individual
+    /// instances.
     pub(super) base: Part<'c>,
     pub(super) told: Told,
-    /// By the time that they replace, on the clock of `told`.
+    /// The overrides, keyed by their recurrence ID as a local time in `time_format`.
     pub(super) exceptions: BTreeMap<i64, Part<'c>>,
 }
 
-/// One date of an entry.
+/// One instance of an entry.
 #[derive(Clone, Copy, Debug)]
 pub struct Dated<'c> {
-    /// Its `recurrenceId`; `None` if the entry does not repeat.
+    /// The `recurrenceId`, or `None` if the entry does not recur.
     pub key: Option<i64>,
-    /// When it is.
     pub date: Date<'c>,
 }
 
-/// The text of a new object.
+/// Creates an iCalendar object from a record.
 pub fn new_entry(
     kind: ObjectKind,
     uid: &str,
@@ -74,7 +75,7 @@ pub fn new_entry(
 }
 
 impl<'c> Entry<'c> {
-    /// `None` if there is no event, task or note in it.
+    /// Returns `None` if the object contains no event, task or note.
     pub fn new(calendar: &'c Calendar<'c>, zones: &'c Zones) -> Option<Self> {
         let (series, reader) = (Series::new(calendar, zones), Reader::new(calendar, zones));
         let all = calendar.tree.items.iter().enumerate().filter_map(|(at, item)| match item {
@@ -101,12 +102,11 @@ impl<'c> Entry<'c> {
         Some(Self { calendar, reader, series, base, told, exceptions })
     }
 
-    /// Event, task or note.
     pub fn kind(&self) -> ObjectKind {
         crate::kind(&self.base.1.name()).unwrap_or(ObjectKind::Event)
     }
 
-    /// Whether the series itself is there, not only dates of it.
+    /// Returns whether the object has a master component rather than only overrides.
     pub(super) fn is_whole(&self) -> bool {
         self.base.1.first("RECURRENCE-ID").is_none()
     }
@@ -123,7 +123,7 @@ impl<'c> Entry<'c> {
         self.told.clock.moment(key, self.reader.zones)
     }
 
-    /// All of it.
+    /// Converts the whole entry to a JSCalendar record.
     pub fn record(&self) -> Value {
         let mut record = item::read(self.base.1, &self.reader);
         if self.kind() == ObjectKind::Event {
@@ -149,27 +149,28 @@ impl<'c> Entry<'c> {
         say(record, "recurrenceIdTimeZone", self.told.zone());
     }
 
-    /// Beginning and end as the record has them, whether that date takes place or not.
+    /// Returns the start and end that the record states, even if that instance is excluded.
     pub fn span(&self) -> Option<Span> {
         let (start, length) = placed(self.base.1, &self.reader)?;
         let from = self.reader.moment(&start);
         Some(Span { from, to: length.after(start.local, from, &start.clock, self.reader.zones) })
     }
 
-    /// Its dates within a span, in no order. At most [`MAX_ANSWERED`].
+    /// Returns up to [`MAX_EXPANDED_INSTANCES`] instances within a time range, unsorted.
     pub fn dates(&self, span: Span) -> impl Iterator<Item = Dated<'c>> {
         let repeats = self.repeats();
         let dated = move |date: Date<'c>| Dated { key: repeats.then(|| self.key(date.id)), date };
         self.series.within(span).take(MAX_ANSWERED).map(dated)
     }
 
-    /// The date of a series that has this `recurrenceId`.
+    /// Returns the instance with the `recurrenceId` `key`.
     pub fn date(&self, key: i64) -> Option<Dated<'c>> {
         let date = self.repeats().then(|| self.series.date(self.moment(key))).flatten()?;
         Some(Dated { key: Some(key), date })
     }
 
-    /// A component as it counts: an exception that names nobody is for all.
+    /// Converts a component to a record. An override without attendees inherits those of the base
+    /// component.
     pub(super) fn inherited(&self, item: Component<'_>) -> Value {
         let mut record = item::read(item, &self.reader);
         if item.first("ATTENDEE").is_none() {
@@ -178,7 +179,7 @@ impl<'c> Entry<'c> {
         record
     }
 
-    /// One date as a record of its own.
+    /// Converts one instance to a standalone record.
     pub fn record_of(&self, Dated { key, date }: Dated<'_>) -> Value {
         let Some(key) = key else { return self.record() };
         let mut record = self.inherited(date.item);
@@ -188,7 +189,7 @@ impl<'c> Entry<'c> {
         record
     }
 
-    /// The text that reads as this record.
+    /// Returns the object, updated to match `record`.
     pub fn changed(&self, wanted: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
         let (old, zones, mut calendar) =
             (self.record(), self.reader.zones, self.calendar.editable());
@@ -198,7 +199,7 @@ impl<'c> Entry<'c> {
         item::write(part, (&old, wanted), zones, now)?;
         let differs = |name: &str| old[name] != wanted[name];
         let rule = &wanted["recurrenceRule"];
-        // the end of a rule is written like the start
+        // UNTIL must have the same value type as DTSTART.
         let is_retold = differs("timeZone") || differs("showWithoutTime");
         if differs("recurrenceRule") || is_retold && !rule["until"].is_null() {
             let line = match rule {
@@ -208,7 +209,8 @@ impl<'c> Entry<'c> {
             };
             put(part, "RRULE", &about("recurrenceRule", line)?);
         }
-        // DTSTAMP stays: it tells whether what the organiser sends is newer
+        // DTSTAMP is left unchanged because it determines whether a message from the organizer is
+        // newer.
         put(part, "LAST-MODIFIED", &utc(now));
         if self.kind() == ObjectKind::Event {
             self.write_overrides(&mut calendar, (&old, wanted), now)?;
@@ -217,7 +219,7 @@ impl<'c> Entry<'c> {
         Ok(calendar.to_bytes())
     }
 
-    /// The text in which one date reads as this record.
+    /// Returns the object with one instance updated to match `record`.
     pub fn changed_date(
         &self,
         dated: Dated<'_>,
@@ -241,13 +243,14 @@ impl<'c> Entry<'c> {
         Ok(calendar.to_bytes())
     }
 
-    /// Whether the exception of this date holds for all later ones too, so that it cannot be changed alone.
+    /// Returns whether the override of this instance has `RANGE=THISANDFUTURE`, so that the
+    /// instance cannot be changed alone.
     pub fn changes_later_dates(&self, key: i64) -> bool {
         let line = self.exceptions.get(&key).and_then(|(_, item)| item.first("RECURRENCE-ID"));
         line.is_some_and(|line| line.has("RANGE", "THISANDFUTURE"))
     }
 
-    /// The text without one date; `None` if nothing is left.
+    /// Returns the object without one instance, or `None` if no component remains.
     pub fn without_date(&self, key: i64) -> Option<Vec<u8>> {
         let mut calendar = self.calendar.editable();
         if self.is_whole() {
@@ -261,7 +264,7 @@ impl<'c> Entry<'c> {
         is_left.then(|| calendar.to_bytes())
     }
 
-    /// A line that names a date of the series.
+    /// Builds a property, such as EXDATE, that identifies an instance.
     pub(super) fn line(
         &self,
         name: &'static str,
@@ -275,7 +278,7 @@ impl<'c> Entry<'c> {
         Some(form.line(name, local))
     }
 
-    /// A new exception, which still has the times of what it is made of.
+    /// Creates an override from `source`. The override still has the start and end of `source`.
     pub(super) fn exception<'i>(&self, of: Component<'i>, key: i64) -> IcalCst<'i> {
         let mut part = of.copy();
         ["RRULE", "RDATE", "EXDATE", "EXRULE", "RECURRENCE-ID"]

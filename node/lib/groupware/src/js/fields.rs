@@ -1,4 +1,4 @@
-//! The lines of a card, as version 4 has them, and the entries that they are.
+//! Maps vCard 4 properties to the entries of JSContact maps.
 
 use ical::tree::line::IcalLine;
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ const FEATURES: (&str, Pairs) = (
     ],
 );
 
-/// Kinds of components in the order in which people say them, each with its position in the line.
+/// The component kinds in display order, each with its position in the structured value.
 pub(super) type Layout = &'static [(&'static str, usize)];
 pub(super) const NAME: Layout =
     &[("title", 3), ("given", 1), ("given2", 2), ("surname", 0), ("credential", 4)];
@@ -159,7 +159,7 @@ pub(super) const KEYED: [Keyed; 11] = [
         },
         write: |line, old, new| {
             rename(line, (old, new), ("logo", "LOGO"), "PHOTO");
-            // they describe the former picture
+            // The parameters describe the previous image.
             line.params.clear();
             set(line, uri(&new["uri"])?);
             Ok(())
@@ -176,7 +176,7 @@ fn of_kind(mut entry: Value, kind: &str) -> Value {
     entry
 }
 
-/// Gives a line the name that goes with the kind of its entry.
+/// Sets the property name that corresponds to the entry's `kind`.
 fn rename(
     line: &mut IcalLine<'_>,
     (old, new): (&Value, &Value),
@@ -233,7 +233,8 @@ pub(super) fn components(value: &str, layout: Layout) -> Vec<Value> {
     layout.iter().filter_map(component).collect()
 }
 
-/// Components of kinds that the line has no place for join the surname, or the street.
+/// Builds a structured value. Components without a position of their own are added to the surname
+/// or the street.
 pub(super) fn joined(components: &Value, layout: Layout) -> Fit<String> {
     let mut all = vec![Vec::new(); layout.len()];
     for component in list(components)?.iter().filter(|one| one["kind"] != "separator") {

@@ -1,4 +1,4 @@
-//! One component of a calendar, without what makes it a series.
+//! Converts one calendar component, without its recurrence properties, to and from JSCalendar.
 
 use ical::tree::cst::IcalCst;
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ use crate::{
     zones::Zones,
 };
 
-/// Properties that have lines of their own, or are the server's.
+/// The JSCalendar properties that map to iCalendar properties or are set by the server.
 #[rustfmt::skip]
 const KNOWN: &[&str] = &[
     "@type", "id", "uid", "created", "updated", "sequence", "method", "prodId", "calendarIds", "taskListId", "notebookId", "baseEventId",
@@ -45,7 +45,8 @@ const PROGRESS: Pairs = &[
 ];
 const PRIVACY: Pairs = &[("public", "PUBLIC"), ("private", "PRIVATE"), ("secret", "CONFIDENTIAL")];
 
-/// Properties that are the value of a line, and the only kind of component that has them.
+/// The properties that map to a single iCalendar value, each with the component type to which it is
+/// restricted, if any.
 const PLAIN: [(&str, &str, Form, Option<&str>); 9] = [
     ("title", "SUMMARY", Form::Text, None),
     ("description", "DESCRIPTION", Form::Text, None),
@@ -63,7 +64,7 @@ const PLAIN: [(&str, &str, Form, Option<&str>); 9] = [
     ("percentComplete", "PERCENT-COMPLETE", Form::UpTo(100), Some("VTODO")),
 ];
 
-/// Lines that say the same as a property once more, and would be wrong after its change.
+/// The iCalendar properties that duplicate a JSCalendar property and become stale when it changes.
 const ECHOES: [(&str, &str); 3] = [
     ("description", "X-ALT-DESC"),
     ("freeBusyStatus", "X-MICROSOFT-CDO-BUSYSTATUS"),
@@ -142,7 +143,7 @@ pub(super) fn read(item: Component<'_>, reader: &Reader<'_>) -> Value {
     record
 }
 
-/// Makes a component that reads as `old` read as `new`.
+/// Updates a component whose record is `old` so that its record becomes `new`.
 pub(super) fn write(
     part: &mut IcalCst<'_>,
     (old, new): (&Value, &Value),
@@ -181,7 +182,7 @@ pub(super) fn write(
     write_others(part, KNOWN, (old, new))
 }
 
-/// There is one line for all of them.
+/// Joins the location names, because a component has only one LOCATION property.
 fn places(all: &Value) -> Fit<String> {
     let names = entries(all)?.into_iter().map(|(_, place)| text(&place["name"]));
     let mut names = names.collect::<Fit<Vec<_>>>()?;

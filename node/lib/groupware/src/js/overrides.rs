@@ -1,4 +1,5 @@
-//! Dates that are taken out of a series, added to it, or not like it.
+//! Converts `recurrenceOverrides`: instances that are excluded from a recurrence set, added to it,
+//! or modified.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,14 +17,15 @@ use crate::{
 };
 
 const NAME: &str = "recurrenceOverrides";
-/// What a date does not tell apart from its series.
+/// The properties that never appear in the patch of an override.
 const OF_SERIES: [&str; 5] = ["@type", "uid", "created", "updated", "sequence"];
 
-/// Adds the paths at which two values differ.
+/// Adds the paths at which two values differ to `patch`.
 fn compare(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value>) {
     match (old, new) {
         _ if old == new => {}
-        // to name all that is missing must not take more than to tell what is there
+        // An object is replaced as a whole if listing its removed keys would take more space than
+        // the new value.
         (Value::Object(before), Value::Object(after)) if before.len() <= 2 * after.len() + 8 => {
             for key in before.keys().chain(after.keys().filter(|key| !before.contains_key(*key))) {
                 let step = key.replace('~', "~0").replace('/', "~1");
@@ -34,7 +36,7 @@ fn compare(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value
     }
 }
 
-/// What lies within something that the series no longer has is passed over.
+/// Applies a patch. A path whose parent is missing from the record is ignored.
 fn apply(record: &mut Value, patch: &Map<String, Value>) {
     for (path, value) in patch {
         let (above, last) = path
@@ -49,7 +51,8 @@ fn apply(record: &mut Value, patch: &Map<String, Value>) {
     }
 }
 
-/// A date that is wanted: the key that it had, and its patch; `None` if it is taken out.
+/// A requested override: its original key and its patch. The patch is `None` if the instance is
+/// excluded.
 type Wanted<'v> = (i64, Option<&'v Map<String, Value>>);
 
 fn wanted(overrides: &Value) -> Fit<BTreeMap<i64, Wanted<'_>>> {
@@ -73,7 +76,7 @@ fn wanted(overrides: &Value) -> Fit<BTreeMap<i64, Wanted<'_>>> {
 }
 
 impl Entry<'_> {
-    /// The dates that the lines of a name have.
+    /// Returns the keys of the instances that the RDATE or EXDATE properties list.
     fn listed(&self, name: &'static str) -> BTreeSet<i64> {
         let times = self.base.1.all(name).flat_map(|line| self.reader.times(line));
         times.map(|(when, _)| self.key(self.series.moment_of(&when))).collect()
@@ -92,7 +95,7 @@ impl Entry<'_> {
                 match name {
                     _ if OF_SERIES.contains(&name) => {}
                     "participants" | people::ORGANIZER if is_for_all => {}
-                    // one that has no time of its own takes place where it was
+                    // An override without a start keeps the time of the instance that it replaces.
                     "start" | "duration" | "timeZone" | "showWithoutTime"
                         if date["start"].is_null() => {}
                     "start" => compare(name.to_owned(), &json!(key), &date[name], &mut patch),
@@ -106,7 +109,8 @@ impl Entry<'_> {
         all
     }
 
-    /// After the series itself has been written. Exceptions follow it in all that their patches do not name.
+    /// Writes the overrides. The master component must already be updated, because overrides
+    /// inherit every property that their patches do not set.
     pub(super) fn write_overrides(
         &self,
         calendar: &mut Calendar<'_>,
@@ -189,14 +193,16 @@ impl Entry<'_> {
         Ok(())
     }
 
-    /// A series that was moved takes its exceptions along, or dates that were taken out would be back and others there twice.
+    /// Shifts the overrides along with a rescheduled master component. Otherwise, excluded
+    /// instances would reappear and modified ones would be duplicated.
     fn moved<'v>(&self, dates: BTreeMap<i64, Wanted<'v>>, by: i64) -> BTreeMap<i64, Wanted<'v>> {
         let has = |key: i64| self.series.has(self.moment(key));
         let moved = |(key, date)| (if !has(key) && has(key + by) { key + by } else { key }, date);
         dates.into_iter().map(moved).collect()
     }
 
-    /// Lines that are there stay, if dates are only added.
+    /// Rewrites the EXDATE or RDATE properties. Existing lines are preserved if instances are only
+    /// added.
     fn relist(
         &self,
         part: &mut IcalCst<'_>,

@@ -1,4 +1,5 @@
-//! What events and cards have in common: values of JSON, and the kinds of lines that they become.
+//! Helpers that JSCalendar and JSContact share for converting between JSON values and content
+//! lines.
 
 use ical::tree::{
     cst::{IcalCst, IcalItem},
@@ -13,16 +14,16 @@ use crate::{
     lines::{Component, Edit, Property, escaped, put_parameter},
 };
 
-/// Most entries of a map or a list.
+/// The maximum number of entries in a map or list.
 const MAX_ENTRIES: usize = MAX_ATTENDEES;
 const TOO_MANY: &str = "has too many entries";
 
-/// A text; empty if there is none.
+/// Returns a string value, or an empty string for null.
 pub(super) fn text(value: &Value) -> Fit<&str> {
     if value.is_null() { Ok("") } else { value.as_str().ok_or("needs a text") }
 }
 
-/// A text that is written without escapes.
+/// Returns a string that is safe to write without escaping.
 pub(super) fn uri(value: &Value) -> Fit<&str> {
     let is_plain = |uri: &&str| !uri.is_empty() && !uri.contains(char::is_control);
     value.as_str().filter(is_plain).ok_or("needs an address in one line")
@@ -46,7 +47,7 @@ pub(super) fn list(value: &Value) -> Fit<&[Value]> {
     }
 }
 
-/// The keys of a set.
+/// Returns the members of a JSON set.
 pub(super) fn members(value: &Value) -> Fit<Vec<&str>> {
     Ok(entries(value)?.into_iter().filter(|(_, is)| **is == true).map(|(key, _)| key).collect())
 }
@@ -55,7 +56,7 @@ pub(super) fn set_of(keys: impl IntoIterator<Item = impl Into<String>>) -> Value
     keys.into_iter().map(|key| (key.into(), Value::Bool(true))).collect::<Map<_, _>>().into()
 }
 
-/// Gives a record a property, unless that is empty.
+/// Sets a property of a record, unless the value is null or empty.
 pub(super) fn say(record: &mut Value, name: &str, value: impl Into<Value>) {
     match value.into() {
         Value::Null => {}
@@ -66,20 +67,20 @@ pub(super) fn say(record: &mut Value, name: &str, value: impl Into<Value>) {
     }
 }
 
-/// Words of JSON, each with that of a line.
+/// Pairs of a JSON enumeration value and its iCalendar or vCard equivalent.
 pub(super) type Pairs = &'static [(&'static str, &'static str)];
 
 pub(super) fn read_word(pairs: Pairs, word: &str) -> Option<&'static str> {
     pairs.iter().find(|(_, known)| known.eq_ignore_ascii_case(word.trim())).map(|(json, _)| *json)
 }
 
-/// Empty if there is none.
+/// Returns the iCalendar or vCard equivalent of an enumeration value, or an empty string for null.
 pub(super) fn write_word(pairs: Pairs, value: &Value) -> Fit<&'static str> {
     let found = pairs.iter().find(|(known, _)| value == *known).map(|(_, word)| *word);
     found.or(value.is_null().then_some("")).ok_or("has a value that is not known")
 }
 
-/// A value as it is written, divided where this sign is not escaped.
+/// Splits a raw value at each unescaped `separator`.
 pub(super) fn pieces(value: &str, between: char) -> Vec<&str> {
     let mut is_escaped = false;
     let divides = move |letter: char| {
@@ -98,7 +99,7 @@ pub(super) fn set(line: &mut IcalLine<'_>, value: impl Into<String>) {
     (line.value, line.wire) = (IcalLine::text("", value.into()).value, IcalWire::default());
 }
 
-/// The first line of a name; a new one if there is none.
+/// Edits the first property called `name`, creating it if necessary.
 pub(super) fn edit(
     part: &mut IcalCst<'_>,
     name: &'static str,
@@ -114,7 +115,7 @@ pub(super) fn edit(
     found.map(change);
 }
 
-/// Gives a line a value; an empty one takes the line away.
+/// Sets the value of a property. An empty value removes the property.
 pub(super) fn put(part: &mut IcalCst<'_>, name: &'static str, value: &str) {
     match value {
         "" => part.drop(name),
@@ -136,14 +137,14 @@ pub(super) fn write_keywords(part: &mut IcalCst<'_>, new: &Value) -> Fit {
     Ok(())
 }
 
-/// A map whose entries are lines, with their positions for keys.
+/// A JSON map whose entries are content lines, keyed by their position.
 pub(super) struct Keyed {
     pub(super) property: &'static str,
-    /// A new line has the first of these names.
+    /// The property names. A new line gets the first one.
     pub(super) lines: &'static [&'static str],
-    /// `None`: the line says nothing, and stays as it is.
+    /// Converts a line to an entry. A line that yields `None` is not shown and stays unchanged.
     pub(super) read: fn(Property<'_>) -> Option<Value>,
-    /// With the entry as it was, and as it is to be.
+    /// Updates a line from the old and the new entry.
     pub(super) write: fn(&mut IcalLine<'_>, &Value, &Value) -> Fit,
 }
 
@@ -192,7 +193,7 @@ impl Keyed {
     }
 }
 
-/// Properties that have no line of their own stand in one as JSON (RFC 9555 §3.2.1).
+/// The property that stores unmapped JSON properties (RFC 9555 §3.2.1).
 const OTHER: &str = "JSPROP";
 
 pub(super) fn read_others(item: Component<'_>, known: &[&str], record: &mut Value) {

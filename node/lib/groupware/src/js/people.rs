@@ -1,4 +1,5 @@
-//! The organiser and the guests. They are told apart by their addresses, whatever keys a client gives them.
+//! Converts ORGANIZER and ATTENDEE to and from JSCalendar participants. Participants are identified
+//! by address, whatever keys the client assigns.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -49,7 +50,7 @@ fn named(line: Property<'_>) -> String {
     address(line).map_or_else(|| line.value().trim().to_owned(), |to| format!("mailto:{to}"))
 }
 
-/// The address as it will be read.
+/// Returns an address in the form in which it will be read back.
 fn wanted(value: &Value) -> Fit<String> {
     let line = IcalLine::text("", uri(value)?);
     let is_mail = Property(&line).value().to_ascii_lowercase().starts_with("mailto:");
@@ -110,7 +111,7 @@ fn by_address(record: &Value) -> Fit<BTreeMap<String, &Value>> {
         (Value::Null, Some(email)) => json!(format!("mailto:{email}")),
         (address, _) => address.clone(),
     };
-    // what is stored may be odd, and stays so
+    // A stored address is preserved even if it is malformed.
     let is_stored = |id: &str, to: &&str| key(to) == id && !to.contains(char::is_control);
     all.map(|(id, one)| match one["calendarAddress"].as_str().filter(|to| is_stored(id, to)) {
         Some(stored) => Ok((stored.to_owned(), one)),
@@ -147,7 +148,7 @@ pub(super) fn write(part: &mut IcalCst<'_>, old: &Value, new: &Value) -> Result<
     });
     let organizer = Component(part).first("ORGANIZER").map(named);
     for (address, new) in after.iter().filter(|(address, _)| !there.contains(*address)) {
-        // an organiser need not come
+        // The organizer need not be an attendee.
         if organizer.as_ref() != Some(address) || !new["participationStatus"].is_null() {
             let mut line = IcalLine::text("ATTENDEE", address.clone());
             outcome = outcome.and(change(&mut line, &Value::Null, new));

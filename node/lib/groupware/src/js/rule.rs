@@ -1,4 +1,4 @@
-//! The rule of a series.
+//! Converts between RRULE and the JSCalendar `RecurrenceRule`.
 
 use ical::recur::IcalRecurRule;
 use serde_json::{Value, json};
@@ -96,7 +96,7 @@ pub(super) fn write(rule: &Value, told: &Told, zones: &Zones) -> Fit<String> {
         };
         parts.push(("UNTIL", until));
     }
-    // these are the usual, and may stand only where the calendar is named
+    // `SKIP=OMIT` is the default, and SKIP is allowed only together with RSCALE.
     let is_usual = |part: &(&str, String)| {
         rule["rscale"].is_null() && matches!((part.0, part.1.as_str()), ("SKIP", "OMIT"))
     };

@@ -1,4 +1,4 @@
-//! When an event takes place, and when a task begins and is due.
+//! Converts the start, duration and due time of events and tasks.
 
 use std::borrow::Cow;
 
@@ -17,7 +17,8 @@ use crate::{
 };
 
 const UTC: &str = "Etc/UTC";
-/// JSON knows zones by the names of the IANA database only. One of these stands for a zone of another name whose clocks show the same.
+/// The IANA zones that are tried as substitutes for a custom zone with the same offsets. JSCalendar
+/// identifies zones by IANA name only.
 const USUAL: [&str; 16] = [
     "Europe/Berlin",
     "Europe/London",
@@ -37,14 +38,14 @@ const USUAL: [&str; 16] = [
     "Pacific/Auckland",
 ];
 
-/// A `LocalDateTime`, as seconds since 1970 began on its clock.
+/// Parses a `LocalDateTime` into local seconds since 1970.
 pub fn local_time(text: &str) -> Option<i64> {
     let signs: String = text.chars().filter(|letter| !letter.is_ascii_digit()).take(6).collect();
     let is_right = text.len() == 19 && signs == "--T::";
     is_right.then(|| when::read(&text.replace(['-', ':'], ""))).flatten().map(|(local, ..)| local)
 }
 
-/// The other way.
+/// Formats local seconds since 1970 as a `LocalDateTime`.
 pub fn written_time(local: i64) -> String {
     let mut text = when::written(local, false);
     for (at, sign) in [(13, ':'), (11, ':'), (6, '-'), (4, '-')] {
@@ -65,7 +66,7 @@ pub(super) fn moment(value: &Value) -> Fit<i64> {
     time.ok_or("needs a time such as 2026-03-23T09:00:00Z")
 }
 
-/// The moment of a line that is in UTC.
+/// Returns the value of a UTC property in seconds since the Unix epoch.
 pub(super) fn stamp(item: Component<'_>, name: &str) -> Option<i64> {
     when::read(&item.first(name)?.value().replace(['-', ':'], "")).map(|(moment, ..)| moment)
 }
@@ -79,7 +80,7 @@ pub(super) fn written_length(Length { days, seconds }: Length) -> String {
         if amount > 0 { format!("{amount}{unit}") } else { String::new() }
     };
     let (hours, minutes, rest) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    // minutes may not be left out between hours and seconds
+    // Minutes must not be omitted between hours and seconds.
     let minutes = if hours > 0 && rest > 0 { format!("{minutes}M") } else { part(minutes, 'M') };
     match (days, seconds) {
         (0, 0) => "PT0S".to_owned(),
@@ -88,7 +89,7 @@ pub(super) fn written_length(Length { days, seconds }: Length) -> String {
     }
 }
 
-/// How a record tells its times.
+/// The time zone and value type of the times in a record.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Told {
     pub(super) clock: Clock,
@@ -96,7 +97,7 @@ pub(super) struct Told {
 }
 
 impl Told {
-    /// For what is stored with this time.
+    /// Returns the format that represents a stored time.
     pub(super) fn like(when: &When, zones: &Zones) -> Self {
         let clock = match &when.clock {
             Clock::Zone(zone) if !zone.is_of_database() => {
@@ -107,7 +108,7 @@ impl Told {
         Self { clock, day: when.day }
     }
 
-    /// What a record says.
+    /// Returns the format that a record specifies.
     pub(super) fn of(record: &Value, zones: &Zones) -> Result<Self, Unfit> {
         let is_midnight = |name| record[name].as_str().is_none_or(|at| at.ends_with("T00:00:00"));
         let day = record["showWithoutTime"] == true && is_midnight("start") && is_midnight("due");
@@ -132,7 +133,7 @@ impl Told {
         }
     }
 
-    /// A stored time on this clock.
+    /// Converts a stored time to a local time in this format's zone.
     pub(super) fn local(&self, when: &When, zones: &Zones) -> i64 {
         match when.clock == self.clock || when.clock == Clock::Any {
             true => when.local,
@@ -152,7 +153,7 @@ impl Told {
 }
 
 fn alike(zone: &Zone, from: i64, zones: &Zones) -> Clock {
-    // the signs of these names are the other way round
+    // The sign of an `Etc/GMT` name is the opposite of its UTC offset.
     let fixed = format!("Etc/GMT{:+}", (from - zone.local(from)) / 3600);
     let is_alike = |other: &Zone| {
         let mut weeks = (0..53).map(|week| from + week * 7 * DAY);
@@ -193,7 +194,7 @@ pub(super) fn write(
         &told.clock,
         Component(part).first("DTSTART").and_then(|line| line.parameter("TZID")),
     ) {
-        // a zone keeps the name that its program has given it
+        // An unchanged zone keeps the TZID that the client gave it.
         (Clock::Zone(_), Some(name)) if old["timeZone"] == new["timeZone"] => name.into_owned(),
         (Clock::Zone(zone), _) => zone.title(),
         _ => String::new(),
@@ -219,7 +220,7 @@ pub(super) fn write(
     };
     let moment = length.after(start, clock.moment(start, zones), clock, zones);
     let end = if told.day { start + length.days * DAY } else { clock.local(moment, zones) };
-    // an end cannot tell days that follow the clock, nor the second of two hours that are called alike
+    // DTEND cannot express nominal days, or the second occurrence of an ambiguous local time.
     let is_told = told.day || length.days == 0 && clock.moment(end, zones) == moment;
     let has_end = is_told && !has_length && length != Length { days: 0, seconds: 0 };
     told.put(part, "DTEND", has_end.then_some(end), &zone);
@@ -236,7 +237,7 @@ fn length(value: &Value) -> Fit<Length> {
     found.map(|(days, seconds)| Length { days, seconds }).ok_or("needs a duration such as PT1H")
 }
 
-/// Makes `start` and `duration` of `utcStart` and `utcEnd`, if a record has those.
+/// Derives `start` and `duration` from `utcStart` and `utcEnd`, if the record has them.
 pub fn from_utc(record: &mut Value, zones: &Zones) -> Result<(), Unfit> {
     if !record["utcStart"].is_null() {
         let start = about("utcStart", moment(&record["utcStart"]))?;

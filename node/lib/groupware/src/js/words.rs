@@ -1,21 +1,22 @@
-//! Looking for words in records.
+//! Text search in JSCalendar and JSContact records.
 
 use serde_json::Value;
 
 use crate::{cards::Card, text::folded};
 
-/// Of a field of a card that are searched: all cards of a book are in memory for it.
+/// The number of characters of each card field that are searched. All cards of an address book are
+/// held in memory for the search.
 const MAX_LETTERS: usize = 2_000;
 
-/// Words that somebody looks for: each of them has to be there, in any order and any case.
+/// The terms of a search. All of them must occur, in any order and in any case.
 #[derive(Clone, Debug)]
 pub struct Sought(Vec<String>);
 
 impl Sought {
-    /// Most words that count.
+    /// The maximum number of terms. Further terms are ignored.
     const MAX: usize = 20;
 
-    /// What stands between quotes is one word.
+    /// Splits a query into terms. A quoted phrase is one term.
     pub fn new(text: &str) -> Self {
         let text = folded(text);
         let words = text.split('"').enumerate().flat_map(|(at, piece)| match at % 2 {
@@ -25,7 +26,7 @@ impl Sought {
         Self(words.take(Self::MAX).map(str::to_owned).collect())
     }
 
-    /// Whether they are in these texts.
+    /// Returns whether all terms occur in `texts`.
     pub fn is_in<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> bool {
         self.finds(&folded(&texts.into_iter().collect::<Vec<_>>().join("\n")))
     }
@@ -35,36 +36,34 @@ impl Sought {
     }
 }
 
-/// Where in a card.
+/// A searchable field of a card.
 #[derive(Clone, Copy, Debug)]
 pub enum Field {
     /// Names and nicknames.
     Name,
-    /// Mail addresses.
+    /// Email addresses.
     Email,
-    /// Numbers.
+    /// Telephone numbers.
     Phone,
-    /// Company, department, title.
+    /// Company, department and job title.
     Organization,
     /// Notes, keywords and postal addresses.
     Note,
 }
 
-/// What a card is found by.
+/// The searchable content of a card.
 #[derive(Clone, Debug)]
 pub struct Words {
-    /// Its `uid`.
     pub uid: String,
-    /// Its `kind`.
     pub kind: String,
-    /// Its `members`.
+    /// The UIDs of a group's members.
     pub members: Vec<String>,
-    /// A line for each [`Field`], with tabs between its texts.
+    /// One line for each [`CardField`], with tabs between its values.
     text: String,
 }
 
 impl Words {
-    /// The first text of the first [`Field`] is what it is called.
+    /// Builds the search text. The first value of the first [`CardField`] is the display name.
     pub fn new(uid: String, kind: &str, members: Vec<String>, fields: [Vec<&str>; 5]) -> Self {
         let line = |texts: Vec<&str>| {
             texts.join("\t").replace('\n', " ").chars().take(MAX_LETTERS).collect::<String>()
@@ -72,7 +71,6 @@ impl Words {
         Self { uid, kind: kind.to_owned(), members, text: folded(&fields.map(line).join("\n")) }
     }
 
-    /// Of a stored card.
     pub fn of(card: &Card<'_>) -> Self {
         fn texts<'v>(value: &'v Value, found: &mut Vec<&'v str>) {
             match value {
@@ -107,12 +105,12 @@ impl Words {
         Self::new(uid.to_owned(), kind, keys("members").cloned().collect(), fields)
     }
 
-    /// What cards are put in order by.
+    /// Returns the key by which cards are sorted.
     pub fn shown(&self) -> &str {
         &self.text
     }
 
-    /// Whether words are in a field, or anywhere.
+    /// Returns whether the terms occur in `field`, or in the whole card if `field` is `None`.
     pub fn has(&self, field: Option<Field>, sought: &Sought) -> bool {
         match field {
             None => sought.finds(&self.text),

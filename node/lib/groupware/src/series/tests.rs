@@ -1,7 +1,8 @@
 use super::*;
 use crate::when::{read, written};
 
-/// All dates of 2026, as Berlin's clocks show them; a day without hours.
+/// Returns the start and end of all instances in 2026, in Berlin local time. All-day instances have
+/// no time part.
 fn dates(lines: &str) -> Vec<String> {
     dates_at("Europe/Berlin", lines)
 }
@@ -25,7 +26,7 @@ fn dates_at(place: &str, lines: &str) -> Vec<String> {
 
 #[test]
 fn real_hours_are_real_and_days_are_days() {
-    // the clocks go on in the night of 29 March
+    // Daylight saving time begins in the night of 29 March.
     let night = "DTSTART;TZID=Europe/Berlin:20260328T220000";
     for (lines, end) in [
         ("DURATION:PT8H", "20260329T070000"),
@@ -50,7 +51,7 @@ fn whole_days_are_read_as_programs_write_them() {
     for lines in [
         "DTSTART;VALUE=DATE:20260504",
         "DTSTART;VALUE=DATE:20260504\nDTEND;VALUE=DATE:20260505",
-        // an end that is the beginning
+        // DTEND equals DTSTART.
         "DTSTART;VALUE=DATE:20260504\nDTEND;VALUE=DATE:20260504",
         "DTSTART:20260504\nDURATION:P1D",
         "DTSTART;VALUE=DATE:20260504T000000",
@@ -118,21 +119,21 @@ fn a_rule_ends_when_its_program_means() {
     for (rule, count) in [
         ("FREQ=DAILY;UNTIL=20260506T070000Z", 3),
         ("FREQ=DAILY;UNTIL=20260506T065959Z", 2),
-        // a day is its first moment: that is how programs show it
+        // A DATE means the start of that day, which is how clients display it.
         ("FREQ=DAILY;UNTIL=20260506", 2),
         ("FREQ=DAILY;UNTIL=20260506T090000", 3),
         ("FREQ=DAILY;UNTIL=20260507;COUNT=2", 2),
         ("FREQ=DAILY;COUNT=-1;UNTIL=20260507", 3),
-        // everything was removed
+        // All instances were deleted.
         ("FREQ=DAILY;UNTIL=20260503T000000Z", 0),
         ("FREQ=NEVER", 1),
     ] {
         assert_eq!(dates(&format!("{first}\nRRULE:{rule}")).len(), count, "{rule}");
     }
-    // months without a 31st have no date
+    // Months without a 31st day have no instance.
     let last = dates("DTSTART:20260531T070000Z\nRRULE:FREQ=MONTHLY;COUNT=3");
     assert_eq!(last.iter().map(|date| &date[4..8]).collect::<Vec<_>>(), ["0531", "0731", "0831"]);
-    // whole days whose end is a moment
+    // The event is all-day, but UNTIL is a DATE-TIME.
     let day = "DTSTART;VALUE=DATE:20260504\nRRULE:FREQ=DAILY;UNTIL=";
     for (place, until) in [
         ("Europe/Berlin", "20260506"),
@@ -146,7 +147,8 @@ fn a_rule_ends_when_its_program_means() {
 
 #[test]
 fn a_series_that_was_replaced_is_no_exception() {
-    // what some servers leave behind when a series is moved: the old one, with its rule, as an exception that no rule places
+    // After a recurring event is rescheduled, some servers leave the old master component behind,
+    // with its rule, as an override that no rule generates.
     let now = "SEQUENCE:2\nDTSTART;VALUE=DATE:20260504\nRRULE:FREQ=WEEKLY;COUNT=2\nEND:VEVENT\nBEGIN:VEVENT\nUID:1\n\
                RRULE:FREQ=WEEKLY\nDTSTART;VALUE=DATE:20260601\nRECURRENCE-ID;VALUE=DATE:";
     assert_eq!(dates(&format!("{now}20260601")), ["20260504 20260505", "20260511 20260512"]);

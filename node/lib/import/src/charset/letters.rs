@@ -1,12 +1,12 @@
-//! How much a text looks like names. A file that is read in the wrong code page has letters where no language has them: `Peèar`,
-//! `Muńoz`, `Jo‘l`.
+//! Scores how much a text resembles personal names. Text that is decoded with the wrong code page
+//! has letters in positions where no language has them: `Peèar`, `Muńoz`, `Jo‘l`.
 
-/// How little a text looks like names, compared in this order.
+/// Penalties for text that does not resemble names. The fields are compared in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Strangeness {
-    /// What names do not have.
+    /// The penalty for patterns that names do not have.
     pub(super) strange: usize,
-    /// What few names have.
+    /// The penalty for patterns that few names have.
     pub(super) rare: usize,
 }
 
@@ -41,7 +41,7 @@ impl Strangeness {
             }
             (earlier, before) = (before, c);
         }
-        // they come in pairs
+        // Quotation marks come in pairs.
         sum.strange += 3 * (quotes % 2);
         for word in text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_ascii()) {
             if word.chars().count() > 2 && word.chars().all(|c| !c.is_ascii() && is_latin(c)) {
@@ -52,21 +52,21 @@ impl Strangeness {
     }
 }
 
-/// What stands around a letter or sign.
+/// The context of a character within its word.
 struct Place {
-    /// The letter before.
+    /// The preceding letter.
     before: Option<char>,
-    /// That one is the first of its word.
+    /// The preceding letter is the first of its word.
     first: bool,
     behind_digit: bool,
-    /// The letter behind.
+    /// The following letter.
     after: Option<char>,
-    /// That one is the last of its word.
+    /// The following letter is the last of its word.
     last: bool,
 }
 
 impl Place {
-    /// What is no letter of the Latin alphabet.
+    /// Scores a character that is not a Latin letter.
     fn sign(&self, c: char) -> Strangeness {
         let Self { before, after, .. } = *self;
         let is = |strange: bool| if strange { Strangeness::WRONG } else { Strangeness::NONE };
@@ -74,12 +74,13 @@ impl Place {
         let rarely = |rare: bool| if rare { Strangeness::RARE } else { Strangeness::NONE };
         match c {
             '\u{fffd}' | '\u{80}'..='\u{9f}' => Strangeness { strange: 10, rare: 0 },
-            // Mª, 5º
+            // Ordinal indicators occur as in Mª and 5º.
             'ª' | 'º' => is(after.is_some() || !(is_consonant(before) || self.behind_digit)),
             'µ' | 'ﬁ' | 'ﬂ' => Strangeness::WRONG,
             '\u{a0}' => rarely(small(before) && small(after)),
             '‘' => is(before.is_some()),
-            // O’Brien; l’Est, Sa’id and Luca’s are Mac's líEst, Saíid and Lucaís
+            // O’Brien is common. The same bytes as l’Est, Sa’id and Luca’s read líEst, Saíid and
+            // Lucaís in Mac Roman.
             '’' if small(before) && small(after) => {
                 let known = self.first
                     || (is_vowel(before) && is_vowel(after))
@@ -88,7 +89,7 @@ impl Place {
             }
             '’' => rarely(before.is_some() && !after.is_some_and(char::is_uppercase)),
             _ if is_quote(c) => is(before.is_some() && after.is_some()),
-            // between two surnames
+            // A dash can join two surnames.
             '–' | '—' if before.is_some() && after.is_some_and(char::is_uppercase) => {
                 rarely(before.is_some_and(char::is_uppercase))
             }
@@ -102,7 +103,7 @@ impl Place {
         }
     }
 
-    /// A letter with an accent, or one that not all languages have.
+    /// Scores a Latin letter outside ASCII.
     fn letter(&self, c: char) -> Strangeness {
         let Self { before, after, .. } = *self;
         let mut sum = Strangeness::NONE;
@@ -120,7 +121,8 @@ impl Place {
         sum
     }
 
-    /// Where languages have a letter. Most pairs are one byte in Western and Central Europe: è and č, ø and ř, ñ and ń.
+    /// Scores a letter by whether languages use it in this position. Most of the pairs share one
+    /// byte value in the Western and Central European code pages: è and č, ø and ř, ñ and ń.
     fn in_languages(&self, c: char) -> Strangeness {
         let (before, after) = (self.before.map(small), self.after.map(small));
         let next = |among: &str| after.is_some_and(|after| among.contains(after));
@@ -155,7 +157,7 @@ impl Place {
             'š' | 'ž' => (is_consonant(before) && after.is_none(), false),
             'ć' => (before.is_none() && is_consonant(after), true),
             'þ' => (before.is_some(), true),
-            // in hardly any name
+            // These letters occur in hardly any name.
             'ĺ' | 'ŕ' => (true, true),
             _ => (false, !"áéíóúüàçôâåßëîěý".contains(c)),
         };

@@ -1,29 +1,28 @@
-//! What a WebDAV server says of its resources (RFC 4918 §13), and their addresses.
+//! Parses WebDAV multistatus responses (RFC 4918 §13) and the URLs in them.
 
 use crate::{Role, xml::Element};
 
-/// One resource in an answer.
+/// One resource in a multistatus response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Resource {
     pub(super) href: String,
     pub(super) is_collection: bool,
     pub(super) is_principal: bool,
-    /// Of calendars and address books.
+    /// This is set for calendars and address books.
     pub(super) role: Option<Role>,
-    /// It is somebody else's, and only shown here.
+    /// The collection belongs to another user and is only shared with this one.
     pub(super) is_shared: bool,
     pub(super) name: String,
     pub(super) colour: Option<String>,
     pub(super) version: String,
     pub(super) size: Option<u64>,
-    /// Whom the server takes the one for who asks.
+    /// The principal of the authenticated user.
     pub(super) asker: Option<String>,
-    /// Where a principal has calendars and address books.
+    /// The calendar and address book homes of a principal.
     pub(super) homes: Vec<String>,
     pub(super) content: Option<String>,
 }
 
-/// The resources of a multistatus.
 pub(crate) fn resources(body: &[u8]) -> Result<Vec<Resource>, String> {
     let root = Element::read(&String::from_utf8_lossy(body))?;
     if root.tag != "multistatus" {
@@ -68,7 +67,7 @@ fn resource(response: &Element) -> Option<Resource> {
     })
 }
 
-/// `#rrggbb` of what may have two more digits for its opacity.
+/// Normalises a colour to `#rrggbb`, dropping the two optional digits for opacity.
 pub(crate) fn colour(text: &str) -> Option<String> {
     let digits = text.strip_prefix('#')?.get(..6)?;
     digits
@@ -77,7 +76,8 @@ pub(crate) fn colour(text: &str) -> Option<String> {
         .then(|| format!("#{}", digits.to_lowercase()))
 }
 
-/// `https://host:port` in one spelling, and the path; `None` if it is no URL.
+/// Splits a URL into its normalised origin (`https://host:port`) and its path. Returns `None` if it
+/// is not an absolute URL.
 pub(super) fn split(url: &str) -> Option<(String, &str)> {
     let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| !scheme.contains('/'))?;
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -86,7 +86,7 @@ pub(super) fn split(url: &str) -> Option<(String, &str)> {
     Some((format!("{scheme}://{}", host.to_lowercase()), if path.is_empty() { "/" } else { path }))
 }
 
-/// `%XX` for all bytes but letters, digits and these.
+/// Percent-encodes all bytes except letters, digits and those in `unreserved`.
 pub(super) fn encoded(text: &str, signs: &[u8]) -> String {
     let byte = |byte: u8| match byte.is_ascii_alphanumeric() || signs.contains(&byte) {
         true => char::from(byte).to_string(),
@@ -95,7 +95,8 @@ pub(super) fn encoded(text: &str, signs: &[u8]) -> String {
     text.bytes().map(byte).collect()
 }
 
-/// The last name of a path. Servers spell the same one with `%40` here and `@` there.
+/// Returns the last path segment, percent-decoded. A server may spell the same name with `%40` in
+/// one response and `@` in another.
 pub(super) fn last_name(path: &str) -> String {
     crate::text::percent_decoded(path.trim_end_matches('/').rsplit('/').next().unwrap_or_default())
 }

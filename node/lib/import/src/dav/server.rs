@@ -1,4 +1,5 @@
-//! Requests to one WebDAV server. The password goes to the scheme, host and port that an administrator has named, and nowhere else.
+//! Sends requests to one WebDAV server. The password is sent only to the scheme, host and port that
+//! the administrator configured.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use super::{
 use crate::{Fetched, Trouble, text::crlf};
 
 const MAX_REDIRECTIONS: usize = 5;
-/// Longest answer in bytes.
+/// Maximum size of a response, in bytes.
 const MAX_ANSWER: usize = 64 << 20;
 
 pub(super) struct Server {
@@ -48,7 +49,8 @@ impl Server {
         format!("{}{path}", self.origin)
     }
 
-    /// The path that `href` means when it is said at `base`; refused if it is elsewhere.
+    /// Resolves `href` against `base` and returns the path. Fails if `href` refers to another
+    /// origin.
     pub(super) fn path(&self, base: &str, href: &str) -> Result<String, Trouble> {
         let scheme = self.origin.split('/').next().unwrap_or_default();
         let href = if href.starts_with("//") { format!("{scheme}{href}") } else { href.to_owned() };
@@ -64,7 +66,7 @@ impl Server {
             None if href.starts_with('/') => href,
             None => format!("{}/{href}", base.rsplit_once('/').map_or("", |(folder, _)| folder)),
         };
-        // some servers leave blanks and umlauts as they are
+        // Some servers leave spaces and non-ASCII characters unencoded.
         Ok(encoded(&path, b"%/-._~!$&'()*+,;=:@?"))
     }
 
@@ -108,7 +110,7 @@ impl Server {
         Err(Trouble::Folder("The server refers from one address to the next without end".into()))
     }
 
-    /// A PROPFIND or a REPORT.
+    /// Sends a PROPFIND or REPORT request and returns the resources in the response.
     pub(super) async fn ask(
         &self,
         method: &str,
@@ -132,7 +134,7 @@ impl Server {
         Err(Trouble::Folder(why))
     }
 
-    /// One object.
+    /// Fetches one object.
     pub(super) async fn get(&self, path: &str) -> Result<Fetched, Trouble> {
         let answer = match self.send("GET", path, "0", Bytes::new()).await {
             Err(Trouble::Folder(why)) => return Ok(Fetched::Broken(why)),

@@ -9,7 +9,8 @@ use super::*;
 
 type Asked = Arc<Mutex<Vec<String>>>;
 
-/// A server on loopback that answers `METHOD path` with a status (and more lines of the head) and a body.
+/// Starts a loopback server. `respond` maps `METHOD path` to a status, optionally followed by
+/// header lines, and a body.
 async fn serve(answer: impl Fn(&str) -> (String, String) + Send + 'static) -> (String, Asked) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (url, asked) = (format!("http://{}", listener.local_addr().unwrap()), Asked::default());

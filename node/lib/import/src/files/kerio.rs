@@ -1,4 +1,5 @@
-//! A folder in the store of Kerio Connect: `#msgs/0000002a.eml`, and `index.fld` with a line for each. The guide says where this is from.
+//! Reads a folder of the Kerio Connect store, which consists of files such as `#msgs/0000002a.eml`
+//! and an `index.fld` with one line per file. The guide cites the sources for this format.
 
 use std::collections::HashMap;
 
@@ -9,7 +10,7 @@ use crate::{Flags, Role};
 pub(super) const MESSAGES: &str = "#msgs";
 pub(super) const INDEX: &str = "index.fld";
 
-/// A line of the index.
+/// One line of the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Line {
     pub(super) flags: Flags,
@@ -17,7 +18,7 @@ pub(super) struct Line {
     role: Role,
 }
 
-/// The lines by the number of their file. What cannot be read is left out.
+/// Returns the index records by file number. Lines that cannot be parsed are skipped.
 pub(super) fn index(file: &[u8]) -> HashMap<u32, Line> {
     String::from_utf8_lossy(file).split(['\r', '\n']).filter_map(line).collect()
 }
@@ -27,7 +28,7 @@ fn line(text: &str) -> Option<(u32, Line)> {
         text.split_ascii_whitespace().find_map(|word: &str| word.strip_prefix::<char>(letter))
     };
     let number = |letter| u32::from_str_radix(word(letter)?, 16).ok();
-    // nothing says what the bit between these means; taken for \Deleted, it could cost mail
+    // The remaining bit is undocumented. Interpreting it as \Deleted could lose mail.
     let known = Flags::SEEN | Flags::ANSWERED | Flags::FLAGGED | Flags::DRAFT;
     let flags = Flags { system: number('F')?.to_le_bytes()[0] & known, keywords: Vec::new() };
     let class = word('C').unwrap_or_default().to_ascii_lowercase();
@@ -43,12 +44,12 @@ fn line(text: &str) -> Option<(u32, Line)> {
     ))
 }
 
-/// The number of a file of [`MESSAGES`].
+/// Parses the number in the name of a file in [`MESSAGES_DIR`].
 pub(super) fn number(stem: &str) -> Option<u32> {
     u32::from_str_radix(stem, 16).ok()
 }
 
-/// What a folder is for by its name, if that is one that every mailbox has.
+/// Returns the role of a folder if it has one of the standard names that every mailbox has.
 pub(super) fn usual(path: &[String]) -> Option<Role> {
     let [name] = path else { return None };
     Some(match name.as_str() {
@@ -64,14 +65,15 @@ pub(super) fn usual(path: &[String]) -> Option<Role> {
     })
 }
 
-/// What most lines say.
+/// Returns the role that the majority of the index records indicate.
 pub(super) fn role(index: &HashMap<u32, Line>) -> Role {
     let is_most =
         |role: &Role| index.values().filter(|line| line.role == *role).count() * 2 > index.len();
     [Role::Calendar, Role::Tasks, Role::Contacts].into_iter().find(is_most).unwrap_or_default()
 }
 
-/// What a file is where there is no index. An invitation is mail.
+/// Infers the role from a file's content, for a folder without an index. An invitation counts as
+/// mail.
 pub(super) fn role_of(message: &[u8]) -> Role {
     let structure = Structure::parse(message);
     let text = inner(&structure.root, message).filter(|_| structure.root.children.is_empty());
@@ -84,7 +86,7 @@ pub(super) fn role_of(message: &[u8]) -> Role {
     }
 }
 
-/// The event, task or contact that is kept as this message.
+/// Returns the event, task or contact that is stored as this message.
 pub(super) fn object(message: &[u8]) -> Option<String> {
     inner(&Structure::parse(message).root, message)
 }

@@ -1,9 +1,11 @@
-//! Google Takeout has all mail in one file, and says by labels where it is. Their names are in the language of the account.
+//! Maps Gmail labels to folders and flags. Google Takeout puts all mail in one file, with label
+//! names in the language of the account.
 
 use super::marks::Marks;
 use crate::{Flags, Role};
 
-/// In English and German. In another language they are labels like any other: folders.
+/// The system labels in English and German. In other languages they become folders like any other
+/// label.
 const FOLDERS: [(Role, &str, &[&str]); 6] = [
     (Role::Trash, "Trash", &["trash", "bin", "papierkorb"]),
     (Role::Junk, "Junk", &["spam"]),
@@ -12,12 +14,13 @@ const FOLDERS: [(Role, &str, &[&str]); 6] = [
     (Role::Drafts, "Drafts", &["draft", "drafts", "entwurf", "entwürfe"]),
     (Role::Archive, WITHOUT, &[]),
 ];
-/// The folder of messages without a label.
+/// The folder for messages without a label.
 pub(super) const WITHOUT: &str = "Archive";
-/// Most folders that one message is put into.
+/// Maximum number of folders that one message is copied to.
 const MAX_LABELS: usize = 100;
 
-/// The folders of a message, with `/` between levels. Labels that are flags go into `marks`.
+/// Returns the folders of a message, with `/` as the hierarchy separator. Labels that represent
+/// flags are applied to `status`.
 pub(super) fn folders(marks: &mut Marks) -> Vec<String> {
     let text = marks.labels.take().unwrap_or_default();
     let mut is_quoted = false;
@@ -51,7 +54,7 @@ pub(super) fn folders(marks: &mut Marks) -> Vec<String> {
     if found.iter().any(|name| role(name) == Role::Drafts) {
         marks.flags.system |= Flags::DRAFT;
     }
-    // what was deleted keeps its labels, and is shown under none of them
+    // A message in Trash or Spam keeps its labels, but Gmail shows it under none of them.
     match found.iter().find(|name| matches!(role(name), Role::Trash | Role::Junk)) {
         Some(only) => vec![only.clone()],
         None if found.is_empty() => vec![WITHOUT.to_owned()],
@@ -59,7 +62,7 @@ pub(super) fn folders(marks: &mut Marks) -> Vec<String> {
     }
 }
 
-/// Of one of these folders.
+/// Returns the role of a folder that [`folders`] returned.
 pub(super) fn role(folder: &str) -> Role {
     FOLDERS.iter().find(|(_, name, _)| *name == folder).map_or(Role::Mail, |(role, ..)| *role)
 }

@@ -1,11 +1,11 @@
-//! One file for each message, whose name has its flags.
+//! The Maildir format: one file per message, with the flags in the file name.
 
 use posthouse_mime::utf7;
 
 use super::names;
 use crate::{Entry, Flags};
 
-/// The file in which Dovecot says what the small letters of a folder stand for.
+/// The file in which Dovecot maps the lower-case flag letters of a folder to keywords.
 pub const KEYWORDS: &str = "dovecot-keywords";
 const LETTERS: [(char, u8); 5] = [
     ('D', Flags::DRAFT),
@@ -14,10 +14,11 @@ const LETTERS: [(char, u8); 5] = [
     ('S', Flags::SEEN),
     ('T', Flags::DELETED),
 ];
-/// What stands before `2,`: Windows has no colon in names, and shares and unpackers put other signs for it.
+/// The characters that can precede `2,`. Windows forbids colons in file names, so network shares
+/// and archive tools substitute other characters.
 const SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
 
-/// The keywords of a folder, by their letters.
+/// The keywords of a folder, indexed by flag letter.
 #[derive(Debug, Default)]
 pub struct Keywords([Option<String>; 26]);
 
@@ -34,7 +35,7 @@ impl Keywords {
         all
     }
 
-    /// The text of [`KEYWORDS`].
+    /// Returns the content of [`KEYWORDS_FILE`].
     pub fn written(&self) -> String {
         let all = self.0.iter().enumerate();
         all.filter_map(|(number, word)| Some(format!("{number} {}\n", word.as_ref()?))).collect()
@@ -48,7 +49,7 @@ impl Keywords {
         ('a'..='z').nth(at)
     }
 
-    /// The name of a message's file, and those of its keywords for which there is no letter left.
+    /// Returns the file name for a message, and the keywords for which no letter is left.
     pub fn file_name(&mut self, received: i64, uid: u32, flags: &Flags) -> (String, Vec<String>) {
         let set = LETTERS.iter().filter(|(_, flag)| flags.system & flag != 0);
         let mut letters: Vec<char> = set.map(|(letter, _)| *letter).collect();
@@ -58,7 +59,7 @@ impl Keywords {
         (format!("{received:010}.U{uid:010}.posthouse:2,{}", String::from_iter(letters)), left)
     }
 
-    /// What the name of a file says of its message.
+    /// Derives the key, flags and arrival time of a message from its file name.
     pub(super) fn entry(&self, file: &posthouse_remote_storage::Entry) -> Entry {
         let found = file.name.rsplit_once("2,").and_then(|(before, letters)| {
             Some((before.strip_suffix(SEPARATORS)?, letters.split(',').next()?))
@@ -73,7 +74,8 @@ impl Keywords {
         if letters.contains('P') && !flags.keywords.iter().any(|word| word == "$Forwarded") {
             flags.keywords.push("$Forwarded".to_owned());
         }
-        // a copy has a later time than the name says, a message that was put there by IMAP an earlier one
+        // The earlier of the two times is used. A copied file has a later modification time than
+        // its name says, and a message appended over IMAP has an earlier one.
         let digits = unique.split('.').next().filter(|digits| (9..=10).contains(&digits.len()));
         let named = digits.and_then(|digits| digits.parse().ok());
         let received = named.into_iter().chain(file.modified).min();
@@ -81,18 +83,19 @@ impl Keywords {
     }
 }
 
-/// One level of a folder's name as Maildir++ has it, with the dot before it.
+/// Encodes one level of a folder name for Maildir++, including the leading dot.
 pub fn folder_level(name: &str) -> String {
     format!(".{}", utf7::encode(&names::escaped(name, true)))
 }
 
-/// The levels of such a name. Dovecot can be told to write a dot within one as `\2e`.
+/// Splits a Maildir++ directory name into levels. Dovecot can be configured to escape a dot within
+/// a level as `\2e`.
 pub(super) fn levels(name: &str) -> Vec<String> {
     let all = name.split('.').filter(|level| !level.is_empty());
     all.map(|level| names::level(&level.replace("\\2e", ".").replace("\\2E", "."))).collect()
 }
 
-/// A message as a file has it.
+/// Returns the message with Unix line endings, as a Maildir file stores it.
 pub fn written(message: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(message.len());
     crate::text::lines(message).for_each(|line| super::push_line(&mut text, line));

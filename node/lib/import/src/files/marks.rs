@@ -1,12 +1,13 @@
-//! What mail programs note in the header of a message that they keep in a file. It belongs to the file, not to the message.
+//! Parses the status fields that mail clients add to the header of a message in a mailbox file.
+//! They belong to the file and are not part of the message.
 
 use posthouse_mime::{Header, decode_words, fields::unfold};
 
 use crate::Flags;
 
-/// Fields that say nothing that is kept.
+/// Bookkeeping fields that are removed and otherwise ignored.
 const COUNTERS: [&str; 3] = ["x-uid", "x-imapbase", "content-length"];
-/// Letters of `Status` and `X-Status`.
+/// The flag letters of `Status` and `X-Status`.
 pub(super) const LETTERS: [(char, u8); 5] = [
     ('R', Flags::SEEN),
     ('A', Flags::ANSWERED),
@@ -15,18 +16,20 @@ pub(super) const LETTERS: [(char, u8); 5] = [
     ('T', Flags::DRAFT),
 ];
 
-/// What was noted.
+/// The state that the status fields record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Marks {
     pub(super) flags: Flags,
-    /// It was deleted or moved, and the file not compacted since; or it is the server's own record.
+    /// The message was deleted or moved and the file has not been compacted since, or it is the
+    /// server's internal pseudo-message.
     pub(super) is_gone: bool,
-    /// Those of Gmail, as one text.
+    /// The unparsed value of `X-Gmail-Labels`.
     pub(super) labels: Option<String>,
 }
 
 impl Marks {
-    /// Takes them out of a message: gives its header without them, and its text. `gmail`: the file is from Google Takeout.
+    /// Extracts the status fields from a message. Returns them, the header without them, and the
+    /// body. `gmail` is true if the file comes from Google Takeout.
     pub(super) fn take(message: &[u8], gmail: bool) -> (Self, Vec<u8>, &[u8]) {
         let header = Header::of(message);
         let (mut marks, mut kept, mut from) = (Self::default(), Vec::new(), 0);
@@ -59,7 +62,8 @@ impl Marks {
                 name if COUNTERS.contains(&name) => {}
                 _ => continue,
             }
-            // programs write that at the top; further down it came with the message, from another's file or from its sender
+            // Clients write the expunge mark at the top. Below a Received field, it arrived with
+            // the message, from another user's file or from the sender.
             if has_travelled {
                 marks.is_gone = was_gone;
             }
@@ -88,7 +92,7 @@ impl Marks {
         }
     }
 
-    /// Thunderbird's bits.
+    /// Applies Thunderbird's status bits.
     fn mozilla(&mut self, bits: u32) {
         for (bit, flag) in [
             (1, Flags::SEEN),

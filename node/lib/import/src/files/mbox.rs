@@ -1,7 +1,8 @@
-//! Many messages in one file, each behind a line `From …` (RFC 4155).
+//! The mbox format: many messages in one file, each preceded by a `From ` line (RFC 4155).
 //!
-//! Lines of the text that begin so have a `>` before them, which is taken off (mboxo, mboxrd); unless the message says by
-//! `Content-Length` where it ends, and does end there (mboxcl2).
+//! Body lines that begin with `From ` are quoted with `>`, which is removed on reading (mboxo,
+//! mboxrd). The exception is a message with a `Content-Length` that matches its actual end
+//! (mboxcl2).
 
 use std::collections::HashMap;
 
@@ -19,13 +20,13 @@ use crate::{
     text::{crlf, lines},
 };
 
-/// How the first line of what we write begins. Three lines with the flags follow, and then the message as it was: fields that a sender
-/// has put into it are not taken for flags.
+/// The start of the separator line in exported files. Three lines with the flags follow, and then
+/// the unchanged message, so that status fields that a sender supplied are not mistaken for flags.
 const OURS: &str = "From export@posthouse.invalid ";
-/// So many bytes tell whether a message begins.
+/// The number of bytes needed to decide whether a message begins at a position.
 const LOOK: usize = 1200;
 
-/// A message as a file has it.
+/// Formats a message as an mboxrd entry.
 pub fn written(message: &[u8], flags: &Flags, received: i64) -> Vec<u8> {
     let form = format_description!(
         "[weekday repr:short] [month repr:short] [day padding:space] [hour]:[minute]:[second] [year]"
@@ -55,32 +56,33 @@ pub fn written(message: &[u8], flags: &Flags, received: i64) -> Vec<u8> {
     text
 }
 
-/// `From `, with any number of `>` before it.
+/// Returns whether the line begins with `From `, after any number of `>`.
 fn is_from(line: &[u8]) -> bool {
     line[line.iter().take_while(|byte| **byte == b'>').count()..].starts_with(b"From ")
 }
 
-/// Bytes before the first message, if these are the first of such a file.
+/// Returns the offset of the first message, or `None` if `head` is not the start of an mbox file.
 pub(super) fn beginning(head: &[u8]) -> Option<usize> {
     let rest = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head).trim_ascii_start();
     (rest.starts_with(b"From ") && begins(rest, true)).then_some(head.len() - rest.len())
 }
 
-/// Whether this is how Google Takeout begins a message.
+/// Returns whether `head` begins with a Google Takeout separator line.
 pub(super) fn is_gmail(head: &[u8]) -> bool {
     let rest = head.strip_prefix(b"From ").unwrap_or_default();
     let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
     digits > 0 && rest[digits..].starts_with(b"@xxx ")
 }
 
-/// The time in a line `From …`.
+/// Parses the time in a separator line.
 fn time_of(line: &[u8]) -> Option<i64> {
     let line = String::from_utf8_lossy(line.get(5..line.len().min(LOOK))?);
     let (_, time) = line.split_once([' ', '\t']).filter(|(_, time)| time.contains(':'))?;
     Date::parse(time).map(Date::seconds)
 }
 
-/// Whether a message begins at this line `From …`. Not all programs put a `>` before the others.
+/// Returns whether the `From ` line at the start of `rest` begins a message. Not all programs quote
+/// such lines in the body.
 fn begins(rest: &[u8], after_blank: bool) -> bool {
     let mut lines = lines(&rest[..rest.len().min(LOOK)]);
     let (line, next) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
@@ -94,7 +96,8 @@ fn begins(rest: &[u8], after_blank: bool) -> bool {
     }
 }
 
-/// Where the next message begins. `Err`: more has to be read; none begins before this offset.
+/// Returns the offset of the next message. `Err` means that more input is needed, and that no
+/// message begins before the offset that it contains.
 fn next(bytes: &[u8], is_last: bool) -> Result<usize, usize> {
     for at in memmem::find_iter(bytes, b"\nFrom ") {
         if !is_last && bytes.len() - at <= LOOK {
@@ -108,7 +111,8 @@ fn next(bytes: &[u8], is_last: bool) -> Result<usize, usize> {
     if is_last { Ok(bytes.len()) } else { Err(bytes.len()) }
 }
 
-/// Where a message ends by its `Content-Length`. `bytes` go up to what would begin the next one without that.
+/// Returns the end of a message according to its `Content-Length`. `bytes` extends to the next
+/// apparent separator line.
 fn counted(bytes: &[u8]) -> Option<usize> {
     let first = lines(bytes).next().filter(|line| !line.starts_with(OURS.as_bytes()))?.len();
     let header = Header::of(&bytes[first..]);
@@ -117,7 +121,8 @@ fn counted(bytes: &[u8]) -> Option<usize> {
     (length <= MAX_MESSAGE).then(|| first + header.bytes().len() + length)
 }
 
-/// The message at the beginning of `bytes`: its length, whether it was counted, and where the next one begins. `None`: more has to be read.
+/// Delimits the message at the start of `bytes`. Returns its length, whether `Content-Length`
+/// determined it, and the offset of the next message. Returns `None` if more input is needed.
 fn cut(bytes: &[u8], is_last: bool) -> Option<(usize, bool, usize)> {
     let found = next(bytes, is_last).ok()?;
     if let Some(end) = counted(&bytes[..found]) {
@@ -139,7 +144,7 @@ fn cut(bytes: &[u8], is_last: bool) -> Option<(usize, bool, usize)> {
     Some((found - blank.map_or(0, |end| end.len() - 1), false, found))
 }
 
-/// Where a message is in its file.
+/// The position of a message in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) offset: u64,
@@ -147,7 +152,7 @@ pub(super) struct Span {
     is_counted: bool,
 }
 
-/// The message in these bytes of a file, as it is stored.
+/// Returns the status fields of an mbox entry, and the message in the form in which it is stored.
 pub(super) fn message(bytes: &[u8], span: Span) -> (Marks, Bytes) {
     let first = lines(bytes).next().unwrap_or_default();
     let rest = &bytes[first.len()..];
@@ -167,7 +172,8 @@ pub(super) fn message(bytes: &[u8], span: Span) -> (Marks, Bytes) {
     (marks, crlf(message.into()))
 }
 
-/// `None` if another program has changed the file since.
+/// Parses an entry that this server exported. Returns `None` if another program has since modified
+/// it.
 fn ours(mut rest: &[u8]) -> Option<(Marks, Vec<u8>, &[u8])> {
     let mut marks = Marks::default();
     for name in ["Status:", "X-Status:", "X-Keywords:"] {
@@ -182,37 +188,39 @@ fn ours(mut rest: &[u8]) -> Option<(Marks, Vec<u8>, &[u8])> {
     Some((marks, Vec::new(), rest))
 }
 
-/// A message of a file.
+/// A message that was found in an mbox file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Found {
     pub(super) entry: Entry,
     pub(super) span: Span,
-    /// Its folders, in a file of Google Takeout.
+    /// The folders of the message, if the file comes from Google Takeout.
     pub(super) folders: Vec<String>,
 }
 
-/// Finds the messages of a file that comes in pieces. It holds the message that is not whole yet, and no others.
+/// Finds the messages in a file that is read in chunks. Only the current incomplete message is
+/// buffered.
 #[derive(Default)]
 pub(super) struct Scanner {
     buffer: BytesMut,
-    /// Of the buffer in the file.
+    /// The file offset of the buffer.
     offset: u64,
-    /// The buffer begins within a message that is too large.
+    /// The buffer begins inside a message that is too large.
     is_skipping: bool,
-    /// How often each message was there so far.
+    /// The number of occurrences of each message so far, by content hash.
     counts: HashMap<String, u32>,
     pub(super) found: Vec<Found>,
-    /// Offsets of messages that are too large.
+    /// The offsets of the messages that are too large.
     pub(super) too_large: Vec<u64>,
 }
 
 impl Scanner {
-    /// For a file whose first message is at this offset.
+    /// Creates a scanner for a file whose first message is at this offset.
     pub(super) fn at(offset: u64) -> Self {
         Self { offset, ..Self::default() }
     }
 
-    /// Where the next piece begins, and how long it should be: what is held is looked through again with each.
+    /// Returns the offset and length of the next chunk to read. The length grows with the buffer,
+    /// because the buffer is searched again after each chunk.
     pub(super) fn wanted(&self) -> (u64, u64) {
         let held = self.buffer.len() as u64;
         (self.offset + held, held.clamp(4 << 20, 32 << 20))
@@ -258,7 +266,7 @@ impl Scanner {
         }
         let first = lines(bytes).next().unwrap_or_default();
         let folders = if is_gmail(first) { labels::folders(&mut marks) } else { Vec::new() };
-        // Thunderbird writes there when it has last written the file
+        // In Thunderbird's separator lines, the time is when the file was last written.
         let received = time_of(first).filter(|_| !first.starts_with(b"From - "));
         let hash = super::hashed(&message);
         let count = self.counts.entry(hash.clone()).or_default();

@@ -1,14 +1,15 @@
-//! Names of folders as names of files, and back.
+//! Converts between folder names and file names.
 
 use posthouse_mime::utf7;
 
 use crate::text::percent_decoded;
 
-/// Names that Windows keeps for devices, and those by which a Maildir is known.
+/// Windows device names, and the directory names that identify a Maildir.
 const TAKEN: [&str; 6] = ["con", "prn", "aux", "nul", "cur", "new"];
 
-/// One level of a folder's name as the name of a file that is harmless on Linux, Windows and macOS: what is not stands as `%2F`.
-/// `dots`: they divide levels there, as in Maildir++.
+/// Converts one level of a folder name to a file name that is safe on Linux, Windows and macOS.
+/// Unsafe characters are percent-encoded, as in `%2F`. Set `escape_dots` if dots separate levels,
+/// as in Maildir++.
 pub fn escaped(name: &str, dots: bool) -> String {
     let lower = name.to_lowercase();
     let stem = lower.split('.').next().unwrap_or_default();
@@ -34,21 +35,24 @@ pub fn escaped(name: &str, dots: bool) -> String {
     text
 }
 
-/// What the name of a file means as a level of a folder's name: modified UTF-7, as mail servers write it, and what [`escaped`] makes.
+/// Converts a file name to one level of a folder name. This decodes modified UTF-7, which mail
+/// servers write, and reverses [`escape`].
 pub(super) fn level(file: &str) -> String {
     let name = posthouse_remote_storage::shown(file);
     let name = utf7::decode(&name).unwrap_or(name);
     let plain = percent_decoded(&name);
-    // "100%25 sure" of another program stays what it is only if we would not have written it so
+    // A name is percent-decoded only if [`escape`] could have produced it, because another program
+    // may mean it literally.
     if [false, true].iter().any(|dots| escaped(&plain, *dots) == name) { plain } else { name }
 }
 
-/// Whether a file is some program's own. A message that is called after its subject may begin with a dot; `._` is what macOS adds.
+/// Returns whether a file is another program's metadata. An `.eml` file that is named after its
+/// subject may begin with a dot, whereas `._` marks the files that macOS adds.
 pub(super) fn is_hidden(file: &str) -> bool {
     file.starts_with("._") || (file.starts_with('.') && extension(file).1 != "eml")
 }
 
-/// The name without its extension, and that in lower case.
+/// Splits a file name into its stem and its lower-case extension.
 pub(super) fn extension(name: &str) -> (&str, String) {
     match name.rsplit_once('.') {
         Some((stem, extension)) if !stem.is_empty() => (stem, extension.to_lowercase()),

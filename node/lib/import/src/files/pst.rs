@@ -1,4 +1,5 @@
-//! Outlook's files, unpacked by `readpst` of libpst into a folder that goes when the run ends.
+//! Reads Outlook PST files. `readpst` from libpst unpacks them into a temporary directory, which is
+//! removed when the run ends.
 
 use std::{
     collections::BTreeMap,
@@ -21,23 +22,23 @@ use super::{MAX_MESSAGE, hashed, marks::Marks, names, rtf, trouble};
 use crate::{Entry, Flags, Role, Trouble, text::crlf};
 
 pub(super) const PROGRAM: &str = "readpst";
-/// One at a time: each takes a processor and much of the disk.
+/// Allows one unpacking at a time, because each uses a CPU core and much disk space.
 static UNPACKING: Semaphore = Semaphore::const_new(1);
-/// What is left of the disk for mail that arrives meanwhile.
+/// The disk space, in bytes, that is left free for incoming mail.
 const RESERVE: u64 = 1 << 30;
 const PIECE: u64 = 8 << 20;
 const MAX_DEPTH: usize = 64;
-/// How the boundaries begin that readpst draws by lot.
+/// The prefix of the random MIME boundaries that readpst generates.
 const BOUNDARY: &[u8] = b"LibPST-iamunique-";
 /// The file name under which readpst attaches the RTF body of a message.
 const RTF_BODY: &str = "rtf-body.rtf";
 
-/// What was in a file.
+/// The unpacked content of a PST file.
 pub(super) struct Unpacked {
     pub(super) home: TempDir,
-    /// The files by their folder's name and their extension.
+    /// The files, grouped by folder path and extension.
     pub(super) folders: BTreeMap<(Vec<String>, String), Vec<PathBuf>>,
-    /// What readpst could not do.
+    /// Descriptions of what readpst could not convert.
     pub(super) left_out: Vec<String>,
 }
 
@@ -55,7 +56,8 @@ fn free(folder: &Path) -> io::Result<u64> {
     Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))
 }
 
-/// Ends when half of the reserve is used up. A file can unpack to any size, and readpst goes on when a disk is full.
+/// Completes when half of the disk reserve has been used. A file can unpack to any size, and
+/// readpst does not stop when the disk is full.
 async fn running_out(folder: &Path) -> io::Error {
     while !free(folder).is_ok_and(|bytes| bytes < RESERVE / 2) {
         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -63,7 +65,7 @@ async fn running_out(folder: &Path) -> io::Error {
     io::Error::other("this node's disk is nearly full")
 }
 
-/// A new folder in `scratch`. Those that a program which died has left there go.
+/// Creates a temporary directory in `scratch`, and removes those that a crashed process left there.
 fn home(scratch: &Path, size: u64) -> io::Result<TempDir> {
     static OURS: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
         format!(
@@ -153,7 +155,8 @@ pub(super) async fn unpack(
     Ok(Unpacked { home, folders: found.await?.map_err(failed)?, left_out })
 }
 
-/// Of a line like `"Contacts" - 7 items done, 1 items skipped.`
+/// Returns a problem description for an output line such as
+/// `"Contacts" - 7 items done, 1 items skipped.`
 fn skipped(line: &str) -> Option<String> {
     let (folder, counts) = line.trim().rsplit_once(" - ")?;
     let count: u64 = counts.strip_suffix(" items skipped.")?.rsplit(' ').next()?.parse().ok()?;
@@ -166,7 +169,7 @@ fn collect(
     all: &mut BTreeMap<(Vec<String>, String), Vec<PathBuf>>,
 ) -> io::Result<()> {
     let mut entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
-    // 9 before 10
+    // Sorting by length first puts 9 before 10.
     entries.sort_by_cached_key(|entry| (entry.file_name().len(), entry.file_name()));
     for entry in entries {
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -174,7 +177,7 @@ fn collect(
         if kind.is_dir() && path.len() < MAX_DEPTH {
             collect(&entry.path(), &[path, &[name]].concat(), all)?;
         } else if kind.is_file() && role(&extension).is_some() {
-            // the first level is the name of the file itself
+            // The first level is the name of the PST file itself.
             let path = path.get(usize::from(path.len() > 1)..).unwrap_or_default();
             all.entry((path.to_vec(), extension)).or_default().push(entry.path());
         }
@@ -182,7 +185,8 @@ fn collect(
     Ok(())
 }
 
-/// An unpacked file, the same whenever it is unpacked.
+/// Reads an unpacked file, normalised so that the result is the same each time the PST file is
+/// unpacked.
 pub(super) fn read(file: &Path) -> io::Result<(Entry, Bytes)> {
     if fs::metadata(file)?.len() > MAX_MESSAGE as u64 {
         return Err(io::Error::other(format!("it has more than {} MB", MAX_MESSAGE >> 20)));
@@ -294,7 +298,8 @@ fn has_body_text(message: &[u8], part: &Part) -> bool {
     }
 }
 
-/// readpst stamps an event with the present time, and gives it a number for a UID that events of other files have too.
+/// Normalises a calendar or contact file. readpst stamps each event with the current time, and uses
+/// a number as its UID that events in other files also have.
 pub(super) fn object(bytes: &[u8]) -> Bytes {
     let text = String::from_utf8_lossy(bytes);
     let value =

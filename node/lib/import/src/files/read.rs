@@ -1,4 +1,4 @@
-//! What is in a folder of each kind, and its bytes.
+//! Lists and reads the items of a folder in each supported layout.
 
 use std::{collections::HashMap, io::Read, path::PathBuf};
 
@@ -14,20 +14,20 @@ use crate::{
     text::{crlf, lines},
 };
 
-/// Where the bytes of an entry are.
+/// The location of an item's bytes.
 #[derive(Clone)]
 pub(super) enum Item {
     File(String, Form),
     Unpacked(PathBuf),
 }
 
-/// What is made of a file.
+/// How the content of a file is interpreted.
 #[derive(Clone, Copy)]
 pub(super) enum Form {
     Message,
-    /// A message among others.
+    /// One message in an mbox file.
     Part(mbox::Span),
-    /// An event or a contact that is kept as a message.
+    /// An event or contact that is stored as a message.
     Wrapped,
     Text,
 }
@@ -43,13 +43,14 @@ async fn files_in(
             .into_iter()
             .filter(|one| one.kind != Kind::Folder && !names::is_hidden(&one.name))
             .collect()),
-        // copies leave out empty folders
+        // Copying tools may omit empty directories.
         Err(error) if error.fault == Fault::NotFound => Ok(Vec::new()),
         Err(error) => Err(trouble(error)),
     }
 }
 
-/// Known by its name. Another message under the same name has another size.
+/// Creates an item that is keyed by its file name. The key of a message includes the size, which
+/// distinguishes another message under the same name.
 fn by_name(file: &posthouse_remote_storage::Entry, is_mail: bool) -> Entry {
     let (key, version) = match is_mail {
         true => (format!("{}:{}", file.name, file.size), String::new()),
@@ -99,7 +100,8 @@ pub(super) async fn list(place: &dyn Place, holds: &Holds, role: Role) -> Result
                 .iter()
                 .filter(|file| names::extension(&file.name).1 == "eml")
             {
-                // such a file does not say, and thousands of unread messages help nobody
+                // An `.eml` file has no flags. It is marked as seen to avoid thousands of unread
+                // messages.
                 let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
                 items.found.push((
                     Entry { flags, ..by_name(file, true) },
@@ -123,7 +125,7 @@ pub(super) async fn list(place: &dyn Place, holds: &Holds, role: Role) -> Result
     Ok(items)
 }
 
-/// The files say what there is; the index only adds to them.
+/// Lists a Kerio folder. The files determine which items exist, and the index only adds metadata.
 async fn of_kerio(place: &dyn Place, folder: &str, role: Role) -> Result<Items, Trouble> {
     let (path, messages) = (join(folder, kerio::INDEX), join(folder, kerio::MESSAGES));
     let index = kerio::index(&side_file(place, &path).await?.unwrap_or_default());
@@ -228,9 +230,9 @@ fn stored(bytes: Bytes, form: Form, key: &str, tld: &str) -> Result<Bytes, Strin
     }
 }
 
-/// The message that is all of a file.
+/// Reads a file that contains a single message.
 fn message(mut bytes: Bytes) -> Result<Bytes, String> {
-    // Dovecot can be told to compress them
+    // Dovecot can be configured to compress message files.
     if bytes.starts_with(b"\x1f\x8b") {
         let mut whole = Vec::new();
         let mut reader = flate2::read::GzDecoder::new(&bytes[..]).take(MAX_MESSAGE as u64 + 1);
@@ -244,7 +246,7 @@ fn message(mut bytes: Bytes) -> Result<Bytes, String> {
             _ => bytes = whole.into(),
         }
     }
-    // as old Macs end lines
+    // Classic Mac OS ends lines with a bare CR.
     if !bytes.contains(&b'\n') {
         bytes = bytes.iter().map(|byte| if *byte == b'\r' { b'\n' } else { *byte }).collect();
     }
@@ -254,7 +256,7 @@ fn message(mut bytes: Bytes) -> Result<Bytes, String> {
     if bytes.is_empty() {
         return Err("the file is empty".into());
     }
-    // a message without a header is still somebody's text
+    // A file without a header is still imported, unless it looks binary.
     if Header::of(&bytes).fields().next().is_none() && bytes.iter().take(512).any(|byte| *byte < 9)
     {
         return Err(

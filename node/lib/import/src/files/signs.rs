@@ -1,4 +1,4 @@
-//! What folders and files are, where their names do not say.
+//! Detects the type of directories and files whose names do not reveal it.
 
 use posthouse_remote_storage::{Entry, Kind, Place};
 
@@ -9,7 +9,7 @@ pub(super) fn has_folder(entries: &[Entry], name: &str) -> bool {
     entries.iter().any(|entry| entry.kind == Kind::Folder && entry.name == name)
 }
 
-/// Whether there is a folder with one of these names in this one.
+/// Returns whether the directory has a subdirectory with one of these names.
 pub(super) async fn holds(place: &dyn Place, path: &str, names: &[&str]) -> Result<bool, Trouble> {
     match place.list(path).await.map_err(trouble) {
         Ok(entries) => Ok(names.iter().any(|name| has_folder(&entries, name))),
@@ -18,7 +18,7 @@ pub(super) async fn holds(place: &dyn Place, path: &str, names: &[&str]) -> Resu
     }
 }
 
-/// Whether a file that begins so has mail in it.
+/// Returns whether a file that begins with `head` contains mail.
 pub(super) fn is_mail(head: &[u8]) -> bool {
     let is_field = |line: &[u8]| {
         ["received:", "return-path:", "message-id:", "from:"].iter().any(|name| {
@@ -28,11 +28,11 @@ pub(super) fn is_mail(head: &[u8]) -> bool {
     lines(head).take_while(|line| !line.trim_ascii().is_empty()).any(is_field)
 }
 
-/// Name and colour that the beginning of a calendar's file says.
+/// Returns the calendar name and colour that the beginning of an iCalendar file declares.
 pub(super) fn calendar(head: &[u8]) -> (Option<String>, Option<String>) {
     let cut =
         head.iter().rposition(|byte| matches!(byte, b'\r' | b'\n')).map_or(head.len(), |at| at + 1);
-    // both halves of a line's end in UTF-16
+    // In UTF-16, both bytes of the line ending must be kept.
     let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
     let text =
         crate::saved::text(head, "").unwrap_or_default().replace("\r\n ", "").replace("\r\n\t", "");

@@ -1,4 +1,5 @@
-//! Whose files lie at a place. A folder or a file is called after its person, and may lie in a folder that is called after a domain.
+//! Finds the users who have files in a storage location. Each directory or file is named after its
+//! user, and may be inside a directory that is named after a domain.
 
 use std::collections::BTreeMap;
 
@@ -8,24 +9,24 @@ use posthouse_remote_storage::{Entry, Kind, Place, join, shown};
 use super::{kerio, names, trouble, walk};
 use crate::{Listing, Problem, Trouble};
 
-/// Folders in which servers keep their domains or people.
+/// Directories in which servers keep their domains or users.
 const CONTAINERS: [&str; 7] =
     ["store", "mail", "vmail", "vhosts", "home", "domains", "collection-root"];
-/// What lies beside the mail in Kerio's store, and on disks.
+/// Directories next to the mail, in Kerio's store or at the root of a disk, that belong to no user.
 const NOBODY: [&str; 7] =
     ["logs", "queue", "tmp", "spamassassin", "fulltext", "lost+found", "__MACOSX"];
 const MAX_DEPTH: usize = 4;
 
-/// Somebody who has files there.
+/// A user who has files in the location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
-    /// In small letters, with the domain if the place says one.
+    /// The name in lower case, with the domain if the location indicates one.
     pub name: String,
-    /// Folders and files.
+    /// The user's directories and files.
     pub paths: Vec<String>,
 }
 
-/// Everybody who has files at a place, by name.
+/// Returns all users who have files in the location, sorted by name.
 pub async fn survey(place: &dyn Place) -> Result<Listing<Owner>, Trouble> {
     let Listing { found, problems } = look(place, None).await?;
     let owner = |(name, all): (String, Vec<Root>)| Owner {
@@ -35,14 +36,15 @@ pub async fn survey(place: &dyn Place) -> Result<Listing<Owner>, Trouble> {
     Ok(Listing { found: found.into_iter().map(owner).collect(), problems })
 }
 
-/// A folder or file of a person.
+/// A top-level directory or file of a user.
 pub(super) struct Root {
     pub(super) path: String,
     pub(super) entry: Entry,
 }
 
-/// What is this person's. `anna@x.test` has what is called `anna` too, and `anna` what is called so in one domain only; but
-/// not what may as well be meant for one of the `others`.
+/// Returns the directories and files of a user. `anna@x.test` also matches the name `anna`, and
+/// `anna` matches that name in a domain if there is only one such domain. Anything that could also
+/// belong to one of `other_users` is excluded.
 pub(super) async fn roots(
     place: &dyn Place,
     person: &str,
@@ -96,7 +98,7 @@ async fn look(
     Ok(Listing { found: survey.found.into_iter().collect(), problems: survey.problems })
 }
 
-/// Whether a folder with these entries is one of mail, or has an inbox.
+/// Returns whether a directory with these entries is a mail folder or contains an inbox.
 fn is_mailbox(entries: &[Entry]) -> bool {
     let is_sign = |name: &str| {
         ["inbox", "inbox.mbox", kerio::MESSAGES].contains(&name.to_lowercase().as_str())
@@ -106,7 +108,7 @@ fn is_mailbox(entries: &[Entry]) -> bool {
 
 struct Survey<'a> {
     place: &'a dyn Place,
-    /// The part before the `@` of the only ones who are looked for.
+    /// If this is set, only users with this local part are searched for.
     only: Option<&'a str>,
     found: BTreeMap<String, Vec<Root>>,
     problems: Vec<Problem>,
@@ -138,7 +140,8 @@ impl Survey<'_> {
         }
     }
 
-    /// Whether people's folders are in this one, and it is not a person's. Its name is that of a domain, or a usual one for many.
+    /// Returns whether a directory contains the directories of several users, as opposed to
+    /// belonging to one. Its name looks like a domain or is one of [`CONTAINERS`].
     async fn has_people(
         &mut self,
         path: &str,
@@ -152,7 +155,7 @@ impl Survey<'_> {
         if is_usual {
             return Ok(true);
         }
-        // `anna.berg` looks like a domain too
+        // A user name such as `anna.berg` also looks like a domain.
         let is_own =
             |name: &str| name.starts_with('.') || walk::is_wrapper(name) || name == "Takeout";
         for child in entries
@@ -197,7 +200,7 @@ impl Survey<'_> {
                     | (Kind::Folder, "mbox") => {
                         self.add(stem, &domain, inner, entry);
                     }
-                    // as in /var/mail
+                    // The file may be an mbox without an extension, as in `/var/mail`.
                     (Kind::File, _) if self.wants(&name) => {
                         match walk::head(self.place, &inner).await {
                             Ok(head) if super::mbox::beginning(&head).is_some() => {

@@ -13,11 +13,11 @@ const FROM: &str = "From ben@y.test Mon Nov  2 10:00:00 2026\n";
 
 struct Disk(TempDir);
 
-/// A folder as `name Role`, and what is in it as `flags keywords | text`.
+/// Each folder as `name Role`, with each of its items as `flags keywords | text`.
 type Seen = Vec<(String, Vec<String>)>;
 
 impl Disk {
-    /// A name that ends with `/` is an empty folder.
+    /// Creates the files. A name that ends with `/` is an empty directory.
     fn with(files: &[(&str, &str)]) -> Self {
         let disk = Self(tempfile::tempdir().unwrap());
         files.iter().for_each(|(name, content)| disk.put(name, content.as_bytes()));
@@ -46,7 +46,7 @@ impl Disk {
     }
 }
 
-/// Everything, the entries, and what is wrong.
+/// Returns the content of all folders, their items and the reported problems.
 async fn read(mut files: Files) -> (Seen, Vec<Entry>, String) {
     let Listing { found, mut problems } = files.folders().await.unwrap();
     let (mut all, mut entries) = (Vec::new(), Vec::new());
@@ -120,7 +120,7 @@ async fn people_are_found_wherever_servers_keep_them() {
             .to_string()
             .contains("anna@x.test and anna@y.test")
     );
-    // or else everybody would get it
+    // The location is a single mailbox, which every user would otherwise receive.
     let one = Disk::with(&[("cur/1", "A: 1\n")]).of("anna").folders().await;
     assert!(one.is_err());
 }
@@ -253,7 +253,7 @@ async fn no_mail_is_left_out_without_a_word() {
         "From 17@xxx Mon Nov 02 11:00:00 +0100 2026\nX-Gmail-Labels: Sent\nA: 8\n\n{FROM}A: 9\n"
     );
     let disk = Disk::with(&[
-        // a Maildir without its empty folders
+        // This Maildir lacks its empty directories.
         ("anna/Maildir/.Read/cur/1:2,S", "A: 1\n"),
         ("anna/Maildir/.Unread/new/1", "A: 2\n"),
         ("anna/.cache/1.eml", "A: none\n"),
@@ -355,7 +355,7 @@ async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
     assert_eq!(problems.matches("1 messages come without their flags").count(), 2, "{problems}");
 }
 
-/// Writes what readpst does, with numbers that differ from run to run as they do there.
+/// A stand-in for readpst. Like the real program, it writes numbers that differ between runs.
 const READPST: &str = r#"#!/bin/sh
 [ "$1" = -V ] && exit
 case " $* " in *" -b "*) echo 'RTF bodies would be discarded' >&2 && exit 1 ;; esac

@@ -1,4 +1,4 @@
-//! Finds the folders of mail, the calendars and the address books among one person's files.
+//! Finds the mail folders, calendars and address books among one user's files.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,9 +13,10 @@ use crate::{Folder, Listing, Problem, Role, Trouble};
 
 const MAX_DEPTH: usize = 64;
 const MAX_FOLDERS: usize = 50_000;
-/// Among more files of events than these, each is taken for one event of the same calendar.
+/// If a directory has more calendar files than this, each is treated as one event of a single
+/// calendar.
 const MAX_CALENDARS: usize = 200;
-/// The folder in which each `.vcf` is an address book of its own.
+/// The directory in which each `.vcf` file is a separate address book.
 pub const ADDRESS_BOOKS: &str = "Address books";
 
 pub(super) fn is_maildir(entries: &[Entry]) -> bool {
@@ -23,12 +24,13 @@ pub(super) fn is_maildir(entries: &[Entry]) -> bool {
     has("cur") || (has("new") && has("tmp"))
 }
 
-/// Whether a folder of this name at the top has all the mail, and is no level of a folder's name.
+/// Returns whether a top-level directory with this name contains all the mail, and so is not a
+/// level of the folder hierarchy.
 pub(super) fn is_wrapper(name: &str) -> bool {
     ["maildir", ".maildir", "mail", "local folders"].contains(&name.to_lowercase().as_str())
 }
 
-/// The beginning of a file.
+/// Reads the beginning of a file.
 pub(super) async fn head(place: &dyn Place, path: &str) -> Result<Bytes, Trouble> {
     place.read_range(path, 0, 4096).await.map_err(trouble)
 }
@@ -37,14 +39,14 @@ fn below(path: &[String], name: &str) -> Vec<String> {
     [path, &[names::level(name)]].concat()
 }
 
-/// Where the walk is.
+/// The current position in the directory tree.
 #[derive(Clone, Default)]
 struct At {
-    /// In the place.
+    /// The path in the storage location.
     file: String,
-    /// As a folder's name.
+    /// The corresponding folder name, level by level.
     path: Vec<String>,
-    /// Nothing but wrappers is above it.
+    /// Only wrapper directories lie above this one.
     is_top: bool,
     depth: usize,
 }
@@ -76,7 +78,8 @@ impl Walk<'_> {
         self.go_on(&file, done)
     }
 
-    /// What is wrong with one file is noted.
+    /// Records an error that affects only one file as a problem, so that the walk continues. Other
+    /// errors are returned.
     fn go_on(&mut self, file: &str, done: Result<(), Trouble>) -> Result<(), Trouble> {
         match done {
             Err(Trouble::Folder(why)) => {
@@ -96,7 +99,7 @@ impl Walk<'_> {
                 (path, Role::Inbox)
             }
             _ if role.is_mail() => (path, role),
-            // calendars have no levels
+            // Calendars and address books have no hierarchy.
             _ => (path[path.len() - 1..].to_vec(), role),
         };
         self.files.holds.insert(key.clone(), holds);
@@ -111,7 +114,7 @@ impl Walk<'_> {
                 ));
             }
             let entries = self.files.place.list(&at.file).await.map_err(trouble)?;
-            // buckets and many copies have no empty folders
+            // Object storage and many copying tools omit empty directories.
             let own = at.file.rsplit('/').next().unwrap_or_default();
             let is_called_so = own.starts_with('.') || own.eq_ignore_ascii_case("maildir");
             let is_maildir =
@@ -142,7 +145,7 @@ impl Walk<'_> {
             } else {
                 self.plain_files(&at, &entries, is_apple).await?;
             }
-            // beside an inbox, `Mail` is a folder like others
+            // Next to an inbox, `Mail` is an ordinary folder.
             let has_inbox =
                 is_maildir || entries.iter().any(|entry| entry.name.eq_ignore_ascii_case("inbox"));
             for entry in entries.iter().filter(|entry| entry.kind == Kind::Folder) {
@@ -155,7 +158,8 @@ impl Walk<'_> {
                     "courierimapkeywords" | "courierimaphieracl" => continue,
                     "__MACOSX" | "__keriomapi__STORE" => continue,
                     kerio::MESSAGES if is_kerio => continue,
-                    // Kerio's own, unless somebody has called a folder so
+                    // The directory is internal to Kerio, unless it is a user's folder with such a
+                    // name.
                     _ if is_kerio && name.starts_with('#') => {
                         if !signs::holds(&*place, &file, &[kerio::MESSAGES]).await? {
                             continue;
@@ -224,7 +228,7 @@ impl Walk<'_> {
                 "pst" | "ost" => (at.path.clone(), true),
                 "mbox" | "mbx" => (below(&at.path, stem), true),
                 _ if is_apple && entry.name == "mbox" => (at.path.clone(), true),
-                // Thunderbird has an index beside each
+                // Thunderbird keeps an index file next to each mbox file.
                 _ => (below(&at.path, &entry.name), has(format!("{}.msf", entry.name))),
             };
             let file = join(&at.file, &entry.name);
@@ -254,7 +258,8 @@ impl Walk<'_> {
         self.texts(&at.file, &at.path, &texts).await
     }
 
-    /// A file that may have many messages. `is_sure`: its name says so. Gives whether it has mail that is left unread.
+    /// Visits a file that may contain many messages. `is_known_mailbox` is true if its name shows
+    /// that it does. Returns whether the file contains mail in an unsupported format.
     async fn file(
         &mut self,
         file: &str,
@@ -268,14 +273,14 @@ impl Walk<'_> {
         let head =
             if entry.size == 0 { Bytes::new() } else { head(&*self.files.place, file).await? };
         match mbox::beginning(&head) {
-            // all of it would be taken for the first line
+            // The whole file would be parsed as the separator line.
             _ if head.starts_with(b"From ") && head.contains(&b'\r') && !head.contains(&b'\n') => {
                 let why = "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
                 return Err(Trouble::Folder(why.into()));
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
                 let mut scan = super::scan(&*self.files.place, file).await?;
-                // those that Google has not written, as in files that were joined
+                // Messages that Google did not write have no labels, as in concatenated files.
                 for found in scan.found.iter_mut().filter(|found| found.folders.is_empty()) {
                     found.folders.push(labels::WITHOUT.to_owned());
                 }
@@ -324,7 +329,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// A file that names its calendar is that calendar. The others of a folder make one calendar and one address book.
+    /// Adds the calendar and contact files of a directory. A file that names its calendar becomes
+    /// that calendar. The remaining files form one calendar and one address book.
     async fn texts(
         &mut self,
         folder: &str,
@@ -347,7 +353,7 @@ impl Walk<'_> {
                     }
                     _ if role == Role::Contacts || entries.len() > MAX_CALENDARS => (None, None),
                     _ => match head(&*self.files.place, &file).await {
-                        // it is named when it is fetched
+                        // The error is reported when the file is fetched.
                         Err(Trouble::Folder(_)) => (None, None),
                         head => signs::calendar(&head?),
                     },

@@ -1,4 +1,5 @@
-//! Answers of a server as values, and commands as bytes. What cannot be read of an answer is passed over: servers differ.
+//! Parses IMAP responses and encodes commands. Servers vary, so the parts of a response that cannot
+//! be parsed are skipped.
 
 use std::time::Duration;
 
@@ -7,20 +8,20 @@ use bytes::{Bytes, BytesMut};
 use md5::{Digest as _, Md5};
 use zeroize::Zeroizing;
 
-/// Largest message.
+/// Maximum total size of the literals in one response, which limits the message size.
 pub(super) const MAX_LITERAL: usize = 256 << 20;
-/// Most bytes of an answer beside its literals.
+/// Maximum size of a response, excluding its literals.
 const MAX_LINES: usize = 1 << 20;
-/// Lists that lie deeper are read as if they had no brackets.
+/// Maximum nesting depth of lists. Deeper lists are flattened.
 const MAX_DEPTH: usize = 8;
-/// Longest pause that a server can ask for.
+/// Maximum backoff that a server can request.
 const MAX_PAUSE: Duration = Duration::from_secs(600);
 
-/// A piece of an answer.
+/// An element of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Value {
     Atom(Bytes),
-    /// Quoted, or a literal.
+    /// A quoted string or a literal.
     Text(Bytes),
     List(Vec<Value>),
 }
@@ -62,12 +63,12 @@ pub(super) enum Verdict {
     Preauth,
 }
 
-/// How a command ended, or (`*`) a remark.
+/// A tagged or untagged (`*`) status response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Status {
     pub tag: String,
     pub verdict: Verdict,
-    /// With its code; without control characters.
+    /// The text, including the response code, with control characters removed.
     pub text: String,
 }
 
@@ -89,7 +90,7 @@ impl Status {
         Some(Self { tag: String::from_utf8_lossy(tag).into_owned(), verdict, text })
     }
 
-    /// What follows this word in the code.
+    /// Returns the arguments of the response code, if the code has this name.
     pub(super) fn code(&self, name: &str) -> Option<&str> {
         let (code, _) = self.text.strip_prefix('[')?.split_once(']')?;
         let (word, rest) = code.split_once(' ').unwrap_or((code, ""));
@@ -100,7 +101,7 @@ impl Status {
         Some(self.code("CAPABILITY")?.split(' ').map(str::to_ascii_uppercase).collect())
     }
 
-    /// If the server refuses for now only: how long it wants to be left alone.
+    /// Returns the delay before a retry if the response is a temporary failure.
     pub(super) fn pause(&self) -> Option<Duration> {
         let text = self.text.to_ascii_lowercase();
         if let Some((_, rest)) = text.split_once("backoff time:") {
@@ -118,25 +119,25 @@ impl Status {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     Status(Status),
-    /// The server waits for more of a command.
+    /// A command continuation request.
     More(Bytes),
-    /// What follows `*`.
+    /// The values of an untagged data response.
     Data(Vec<Value>),
 }
 
-/// Finds where answers end. Looks at each byte once, however the bytes come.
+/// Splits the input into responses. Each byte is examined once, however the input is chunked.
 #[derive(Default)]
 pub(super) struct Framer {
-    /// Where the present line begins; may lie beyond what has come.
+    /// The offset of the current line, which may lie beyond the data received so far.
     line: usize,
-    /// Up to here it has no end.
+    /// The offset up to which the line has been searched for its end.
     searched: usize,
-    /// Bytes of the literals before it.
+    /// The total size of the literals that precede the current line.
     literals: usize,
 }
 
 impl Framer {
-    /// Takes the next answer out of the buffer, if it is whole.
+    /// Removes the next response from the buffer, if it is complete.
     pub(super) fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Answer>, &'static str> {
         loop {
             let Some(rest) = buffer.get(self.searched..) else { return Ok(None) };
@@ -171,13 +172,13 @@ impl Framer {
         }
     }
 
-    /// Bytes that are known to come yet.
+    /// Returns the number of literal bytes that have been announced but not yet received.
     pub(super) fn awaited(&self, buffer: &BytesMut) -> usize {
         self.searched.saturating_sub(buffer.len())
     }
 }
 
-/// The length that a line announces at its end.
+/// Returns the length of the literal that the line announces at its end.
 fn literal(line: &[u8]) -> Option<usize> {
     let line = line.trim_ascii_end().strip_suffix(b"}")?;
     let digits = line.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
@@ -233,13 +234,13 @@ fn close(open: &mut Vec<Vec<Value>>, present: &mut Vec<Value>) {
     }
 }
 
-/// The text up to the closing quote, and how many bytes that were with it.
+/// Returns the text up to the closing quote, and the number of bytes consumed including that quote.
 fn quoted(rest: &[u8]) -> (Vec<u8>, usize) {
     let (mut text, mut at) = (Vec::new(), 0);
     loop {
         match rest.get(at..).unwrap_or_default() {
             [] | [b'"' | b'\r' | b'\n', ..] => return (text, at + 1),
-            // a backslash as a separator, which some servers do not double
+            // Some servers do not escape a backslash that is the hierarchy separator.
             [b'\\', b'"', b' ', ..] if text.is_empty() => text.push(b'\\'),
             [b'\\', byte @ (b'"' | b'\\'), ..] => {
                 text.push(*byte);
@@ -251,10 +252,11 @@ fn quoted(rest: &[u8]) -> (Vec<u8>, usize) {
     }
 }
 
-/// A command without its tag. Each line after the first is sent when the server asks for it.
+/// A command without its tag. Each line after the first is sent in response to a continuation
+/// request.
 pub(super) struct Command {
     pub lines: Vec<Zeroizing<Vec<u8>>>,
-    /// A password of which the next challenge makes the last line.
+    /// A password whose digest with the next challenge is sent as the last line.
     pub digest_of: Option<Zeroizing<String>>,
 }
 
@@ -286,7 +288,7 @@ impl Command {
     }
 }
 
-/// What Kerio Connect wants for its challenge.
+/// Returns the response that Kerio Connect expects to its master password challenge.
 pub(super) fn digest(challenge: &[u8], password: &str) -> Vec<u8> {
     let hash = Md5::new().chain_update(challenge).chain_update(password).finalize();
     hash.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).collect()

@@ -1,4 +1,4 @@
-//! Which folders are the person's own, and what they are called. No IO.
+//! Determines the user's personal folders and their names. This module performs no I/O.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -9,9 +9,9 @@ use super::codec::{Answer, Value};
 use crate::{Folder, Listing, Problem, Role, Trouble};
 
 const MAX_FOLDERS: usize = 100_000;
-/// Longest name in bytes.
+/// Maximum length of a folder name, in bytes.
 const MAX_NAME: usize = 4096;
-/// No longer mark means anything to us.
+/// Maximum length of a mailbox attribute. No longer attribute is of interest.
 const MAX_MARK: usize = 32;
 const ROLES: [(&str, Role); 6] = [
     ("\\sent", Role::Sent),
@@ -22,11 +22,11 @@ const ROLES: [(&str, Role); 6] = [
     ("\\archive", Role::Archive),
 ];
 
-/// What NAMESPACE, LIST and LSUB have said.
+/// The results of NAMESPACE, LIST and LSUB.
 #[derive(Default)]
 pub(super) struct Tree {
     is_gmail: bool,
-    /// Beginnings of names, and whether folders there are the person's own.
+    /// The namespace prefixes, each with whether it is a personal namespace.
     spaces: Vec<(Vec<u8>, bool)>,
     listed: BTreeMap<Vec<u8>, Listed>,
     subscribed: HashSet<Vec<u8>>,
@@ -34,7 +34,7 @@ pub(super) struct Tree {
 }
 
 struct Listed {
-    /// In lower case.
+    /// The mailbox attributes, in lower case.
     marks: Vec<String>,
     separator: Option<char>,
 }
@@ -45,12 +45,13 @@ impl Listed {
     }
 }
 
-/// The bytes of a name again, of which a key has one in each letter.
+/// Converts a folder key back to the raw name. Each character of the key represents one byte.
 pub(super) fn raw(key: &str) -> Vec<u8> {
     key.chars().filter_map(|letter| u8::try_from(letter).ok()).collect()
 }
 
-/// Modified UTF-7 as it should be; else what old servers have on their disks.
+/// Decodes a name from modified UTF-7. Old servers may instead send the raw UTF-8 or Windows-1252
+/// name that they have on disk.
 fn readable(name: &[u8]) -> String {
     match std::str::from_utf8(name) {
         Ok(name) => utf7::decode(name).unwrap_or_else(|| name.to_owned()),
@@ -61,7 +62,7 @@ fn readable(name: &[u8]) -> String {
 fn name(values: &[Value]) -> Option<Vec<u8>> {
     let name = match values.first()? {
         Value::Text(name) => name.to_vec(),
-        // with spaces and yet without quotes
+        // Some servers send names with spaces unquoted.
         _ => {
             let words = values.iter().map_while(Value::bytes).map(Bytes::as_ref);
             words.collect::<Vec<&[u8]>>().join(&b' ')
@@ -108,7 +109,7 @@ impl Tree {
         Ok(())
     }
 
-    /// The folders that have mail of the person's own.
+    /// Returns the user's personal mail folders.
     pub(super) fn folders(&self) -> Listing<Folder> {
         let all = self.listed.iter().filter_map(|(name, listed)| self.folder(name, listed));
         let mut found: Vec<_> = all.collect();
@@ -128,7 +129,7 @@ impl Tree {
     }
 
     fn folder(&self, name: &[u8], listed: &Listed) -> Option<Folder> {
-        // the last ones are views of what lies in other folders
+        // The last two attributes mark virtual folders, whose messages are in other folders.
         let passed = ["\\noselect", "\\nonexistent", "\\flagged", "\\important"];
         let is_view = listed.has("\\all") && !self.is_gmail;
         if name.is_empty() || is_view || passed.iter().any(|mark| listed.has(mark)) {
@@ -140,7 +141,7 @@ impl Tree {
         let own = match space {
             _ if is_inbox => name,
             Some((_, false)) => return None,
-            // a second space of one's own keeps its name
+            // Only the prefix of the first personal namespace is removed.
             Some(space) if Some(space) == self.spaces.first() => name.get(space.0.len()..)?,
             _ => name,
         };
@@ -160,7 +161,8 @@ impl Tree {
         Some(Folder { key, path, role, subscribed, colour: None })
     }
 
-    /// Of Gmail's folder with all mail: the labels whose messages come with other folders. What has none of them lies only here.
+    /// For Gmail's All Mail folder, returns the labels whose messages are imported with other
+    /// folders. A message with none of these labels exists only in All Mail.
     pub(super) fn labels_elsewhere(&self, folder: &Folder) -> Option<HashSet<Vec<u8>>> {
         self.listed.get(&raw(&folder.key)).filter(|listed| self.is_gmail && listed.has("\\all"))?;
         let label = |folder: Folder| match folder.role {

@@ -1,4 +1,4 @@
-//! The connection: commands out, answers in, each within its time.
+//! The IMAP connection, which sends commands and reads responses with timeouts.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -20,11 +20,11 @@ use super::{
 };
 use crate::Trouble;
 
-/// How long a server may be silent: it may have to read a large folder first.
+/// How long the server may be unresponsive. It may have to read a large folder first.
 const SILENCE: Duration = Duration::from_secs(300);
-/// How long greeting and sign-on may take.
+/// The timeout for connecting, the greeting and login together.
 const BEGINNING: Duration = Duration::from_secs(90);
-/// Room for one read.
+/// The buffer space that is reserved for one read.
 const ROOM: usize = 256 << 10;
 
 pub(super) struct Line {
@@ -32,7 +32,7 @@ pub(super) struct Line {
     buffer: BytesMut,
     framer: Framer,
     sent: u64,
-    /// Commands under way, with their ends if those came out of turn.
+    /// The commands in progress by tag, each with its completion response once that has arrived.
     open: HashMap<String, Option<Status>>,
     capabilities: Vec<String>,
     pub greeting: String,
@@ -50,7 +50,7 @@ fn dropped(why: impl std::fmt::Display) -> Trouble {
 }
 
 impl Line {
-    /// Connected, protected as the account says, and signed on.
+    /// Connects, sets up TLS as the account specifies, and authenticates.
     pub(super) async fn open(account: &Account) -> Result<Self, Trouble> {
         let (host, port) = (&account.host, account.port);
         let late = format!("{host} does not answer as IMAP at port {port}: check port and TLS");
@@ -63,7 +63,7 @@ impl Line {
         if account.security == Security::Tls {
             line = Self::on(Box::new(net::secure(line.stream, host, pin).await.map_err(trouble)?));
         }
-        // with PREAUTH nobody would know whose mailbox that is
+        // PREAUTH is rejected, because it would leave the owner of the mailbox unknown.
         let greeting = match line.answer().await? {
             Answer::Status(status) if status.verdict == Verdict::Ok => status.text,
             _ => {
@@ -77,7 +77,7 @@ impl Line {
                 let why = format!("{host} has no STARTTLS, so no password was sent: try TLS");
                 return Err(Trouble::Lasting(why));
             }
-            // all that came in the clear is forgotten
+            // Everything that was received in clear text is discarded.
             line = Self::on(Box::new(net::secure(line.stream, host, pin).await.map_err(trouble)?));
         }
         line.greeting = greeting;
@@ -119,7 +119,7 @@ impl Line {
         self.capabilities.iter().any(|known| known == name)
     }
 
-    /// Sends a command and waits for its end.
+    /// Sends a command and waits for its completion.
     pub(super) async fn ask(
         &mut self,
         command: Command,
@@ -129,7 +129,8 @@ impl Line {
         self.until(&tag, take).await
     }
 
-    /// Returns the tag. A command of several lines must be the only one under way.
+    /// Sends a command and returns its tag. A multi-line command must be the only command in
+    /// progress.
     pub(super) async fn send(&mut self, command: Command) -> Result<String, Trouble> {
         self.sent += 1;
         let tag = format!("p{}", self.sent);
@@ -151,7 +152,8 @@ impl Line {
         Ok(tag)
     }
 
-    /// Waits until the server asks for more; `None` if it ends the command instead.
+    /// Waits for a continuation request. Returns `None` if the server completes the command
+    /// instead.
     async fn more(&mut self, tag: &str) -> Result<Option<bytes::Bytes>, Trouble> {
         while matches!(self.open.get(tag), Some(None)) {
             if let Answer::More(challenge) = self.answer().await? {
@@ -161,7 +163,8 @@ impl Line {
         Ok(None)
     }
 
-    /// Hands all answers over until a command has ended. A server that is too busy gets its pause.
+    /// Passes each response to `handle` until the command completes. If the server is throttling,
+    /// this waits for the requested backoff and returns a transient error.
     pub(super) async fn until(
         &mut self,
         tag: &str,
@@ -169,7 +172,8 @@ impl Line {
     ) -> Result<Status, Trouble> {
         while matches!(self.open.get(tag), Some(None)) {
             match self.answer().await? {
-                // a token was refused, and the server waits for a nod before it says so
+                // After rejecting a token, the server waits for an empty line before it completes
+                // the command.
                 Answer::More(_) => self.write(&[]).await?,
                 answer => take(answer)?,
             }

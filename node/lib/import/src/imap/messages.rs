@@ -1,4 +1,4 @@
-//! What a folder has, and its messages. No IO.
+//! Lists and fetches the messages of a folder. This module performs no I/O.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -8,9 +8,9 @@ use posthouse_mime::{Date, Header};
 use super::codec::{Answer, Command, Status, Value, Verdict};
 use crate::{Entry, Fetched, Flags, Listing, Problem, Trouble};
 
-/// Most messages of one folder.
+/// Maximum number of messages in one folder.
 const MAX_MESSAGES: usize = 5_000_000;
-/// Most memory for the keywords of one folder.
+/// Maximum memory for the keywords of one folder, in bytes.
 const MAX_KEYWORD_BYTES: usize = 128 << 20;
 const SYSTEM: [(&str, u8); 5] = [
     ("\\Seen", Flags::SEEN),
@@ -19,10 +19,11 @@ const SYSTEM: [(&str, u8); 5] = [
     ("\\Deleted", Flags::DELETED),
     ("\\Draft", Flags::DRAFT),
 ];
-/// How the subject of the note begins that Exchange sends in place of what it cannot make a message of.
+/// The start of the subject of the placeholder that Exchange returns for an item that it cannot
+/// convert to a message.
 const STAND_IN: &str = "Retrieval using the IMAP4 protocol failed";
 
-/// What EXAMINE has said.
+/// The result of EXAMINE.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Examined {
     pub exists: Option<usize>,
@@ -37,7 +38,7 @@ impl Examined {
             }
             Answer::Status(status) => {
                 let said = status.code("UIDVALIDITY").and_then(|it| it.trim().parse::<i64>().ok());
-                // some servers count with a sign
+                // Some servers report UIDVALIDITY as a signed number.
                 self.validity = said.map_or(self.validity, |number| number as u32);
             }
             _ => {}
@@ -45,7 +46,7 @@ impl Examined {
     }
 }
 
-/// Names and values of a FETCH answer, in any order.
+/// The data item names and values of a FETCH response, in any order.
 struct Fields<'a>(&'a [Value]);
 
 impl<'a> Fields<'a> {
@@ -60,10 +61,10 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The messages of a folder, as they are told.
+/// Collects the messages of a folder from FETCH responses.
 pub(super) struct Listed {
     examined: Examined,
-    /// Messages with one of these labels are left out.
+    /// Messages with one of these Gmail labels are omitted.
     elsewhere: Option<HashSet<Vec<u8>>>,
     entries: BTreeMap<u32, (Entry, bool)>,
     expunged: usize,
@@ -87,7 +88,7 @@ impl Listed {
         }
         let Some(fields) = Fields::of(answer) else { return Ok(()) };
         let Some(uid) = fields.get("UID").and_then(Value::number::<u32>) else { return Ok(()) };
-        // what is said of one message may come in several answers
+        // The data for one message may be spread over several responses.
         let (entry, is_elsewhere) = self.entries.entry(uid).or_default();
         entry.key = format!("{}:{uid}", self.examined.validity);
         if let Some(list) = fields.get("FLAGS") {
@@ -131,7 +132,7 @@ fn flags(list: &[Value]) -> Flags {
     for word in list.iter().filter_map(Value::text).take(256) {
         match SYSTEM.iter().find(|(name, _)| name.eq_ignore_ascii_case(word)) {
             Some((_, bit)) => flags.system |= bit,
-            // \Recent, and what else only a server can set
+            // This skips \Recent and other flags that only a server can set.
             None if word.starts_with('\\') => {}
             None => flags.keywords.push(word.to_owned()),
         }
@@ -139,12 +140,12 @@ fn flags(list: &[Value]) -> Flags {
     flags
 }
 
-/// `17-Jul-1996 02:44:25 -0700`
+/// Parses a date such as `17-Jul-1996 02:44:25 -0700`.
 fn date(text: &str) -> Option<i64> {
     Date::parse(&text.trim().replacen('-', " ", 2)).map(Date::seconds)
 }
 
-/// `None` if they were listed under another UIDVALIDITY.
+/// Returns the UIDs of the items, or `None` if they were listed under another UIDVALIDITY.
 pub(super) fn uids(entries: &[Entry], validity: u32) -> Option<Vec<u32>> {
     let prefix = format!("{validity}:");
     entries.iter().map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok()).collect()
@@ -160,14 +161,14 @@ pub(super) fn fetch(uids: &[u32]) -> Command {
     Command::new(&format!("UID FETCH {set} (UID BODY.PEEK[])"))
 }
 
-/// Uid and body, if this answer has one; the body may be NIL.
+/// Returns the UID and body if the response contains a body, which may be NIL.
 pub(super) fn body(answer: &Answer) -> Option<(u32, Option<Bytes>)> {
     let fields = Fields::of(answer)?;
     let body = ["BODY[]", "BODY[]<0>", "RFC822"].iter().find_map(|name| fields.get(name))?;
     Some((fields.get("UID")?.number()?, body.bytes().filter(|_| !body.is("NIL")).cloned()))
 }
 
-/// What came for a message, by what the command that asked for it ended with.
+/// Determines the result for one message from its body and the completion status of the FETCH.
 pub(super) fn fetched(body: Option<Option<Bytes>>, end: &Status, is_exchange: bool) -> Fetched {
     let is_stand_in = |bytes: &Bytes| {
         let header = Header::of(bytes);

@@ -1,68 +1,67 @@
-//! Which commands open somebody's mailbox. No IO.
+//! Builds the commands that log in to a user's mailbox. This module performs no I/O.
 
 use zeroize::Zeroizing;
 
 use super::codec::{Command, Status};
 use crate::Trouble;
 
-/// Whose mail, where, and by what right.
+/// The server, user and credentials of a mailbox.
 pub struct Account {
-    /// Name or address of the server.
+    /// The host name or IP address of the server.
     pub host: String,
-    /// Its port.
     pub port: u16,
-    /// How the line is protected.
     pub security: Security,
-    /// SHA-256 of the one certificate that is trusted, instead of the system's authorities.
+    /// The SHA-256 fingerprint of the only trusted certificate, which replaces the system's CAs.
     pub fingerprint: Option<String>,
-    /// The person's name there.
+    /// The user name on the source server.
     pub login: String,
-    /// Whose the password is.
     pub proof: Proof,
-    /// The password.
+    /// The password or client secret, depending on `method`.
     pub password: Zeroizing<String>,
 }
 
-/// How the line is protected.
+/// The transport security of an IMAP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Security {
-    /// TLS from the beginning.
+    /// Implicit TLS.
     Tls,
-    /// STARTTLS, or nothing is sent.
+    /// Mandatory STARTTLS. No credentials are sent without it.
     Starttls,
-    /// Not at all.
+    /// No encryption.
     None,
 }
 
-/// Whose a password is.
+/// The authentication method, which determines whose password is used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// That of the login, which may name an administrator in the server's own way.
+    /// The password of `login`, which may include an administrator's name in a server-specific
+    /// syntax.
     Login,
-    /// That of this administrator, who acts for the person (RFC 4616).
+    /// The password of this administrator, who authorises as the user (RFC 4616).
     ActingFor(String),
     /// The master password of Kerio Connect.
     Kerio,
-    /// The secret of an application, for which a token is got (RFC 6749 §4.4).
+    /// The secret of an OAuth client, which is exchanged for an access token (RFC 6749 §4.4).
     Application {
-        /// Where tokens are got.
+        /// The token endpoint.
         url: String,
-        /// Id of the application.
+        /// The client id.
         client: String,
-        /// What the token is for.
+        /// The scope of the token.
         scope: String,
     },
 }
 
 impl Account {
-    /// All of them have to succeed. `secret`: the password, or the token that was got for it.
+    /// Returns the login commands, all of which must succeed. `secret` is the password, or the
+    /// access token that was obtained with it.
     pub(super) fn commands(
         &self,
         secret: &str,
         can: impl Fn(&str) -> bool,
     ) -> Result<Vec<Command>, Trouble> {
         let login = self.login.as_str();
-        // LOGIN knows no code page; apart from that, it is what all servers do best
+        // LOGIN has no defined charset, but is otherwise the method that servers support best.
         let is_ascii = login.is_ascii() && secret.is_ascii();
         Ok(match &self.proof {
             Proof::Login if can("AUTH=PLAIN") && (can("LOGINDISABLED") || !is_ascii) => {
@@ -92,7 +91,8 @@ impl Account {
         })
     }
 
-    /// Without the words of a server that repeats what it was sent.
+    /// Builds the error for a rejected login. The server's text is omitted if it may echo the
+    /// credentials.
     pub(super) fn refused(&self, end: &Status, secret: &str) -> Trouble {
         let is_long = |word: &str| word.len() > 24;
         let is_echo = end.text.contains(secret)

@@ -1,4 +1,4 @@
-//! Against servers that follow a script, with the habits that real ones are known for.
+//! Tests against scripted servers that reproduce the known quirks of real ones.
 
 use bytes::BytesMut;
 use proptest::prelude::*;
@@ -13,8 +13,10 @@ use crate::{Flags, Role};
 
 const PASSWORD: &str = "canary-1";
 
-/// One script for each connection. `C: ` is what the client must send, without its tag; `c: ` a line that has none. All else is sent, with
-/// `$` at the beginning for the oldest tag that has no answer yet.
+/// Starts a server that follows one script per connection. A line with `C: ` is a command that the
+/// client must send, without its tag, and a line with `c: ` is an untagged client line. The server
+/// sends all other lines, and replaces a leading `$` with the oldest tag that has not been
+/// completed.
 async fn server(scripts: Vec<String>) -> (u16, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -257,7 +259,7 @@ $ OK [THROTTLED] Success"#;
     served.await.unwrap();
 }
 
-/// Gives one token, and returns the request.
+/// Starts a server that issues one token. Its task returns the request.
 async fn authority() -> (String, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/token", listener.local_addr().unwrap());

@@ -1,4 +1,5 @@
-//! A token for an application (RFC 6749 §4.4). Each connection gets its own: one lasts an hour, a run may last longer.
+//! Obtains an OAuth access token with the client credentials grant (RFC 6749 §4.4). Each connection
+//! requests its own token, because a token lasts an hour and a run may last longer.
 
 use bytes::Bytes;
 use posthouse_remote_storage::http::{Client, Request, header};

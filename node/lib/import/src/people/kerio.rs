@@ -1,4 +1,4 @@
-//! `users.cfg` of Kerio Connect: lists of items with variables.
+//! Parses the `users.cfg` of Kerio Connect, which consists of lists of items with variables.
 
 use std::collections::HashMap;
 
@@ -15,7 +15,7 @@ fn value<'a>(item: &'a Element, names: &[&'a str]) -> &'a str {
     names.iter().find_map(|name| values(item, name).next()).unwrap_or_default()
 }
 
-/// Its name with its domain, and its addresses.
+/// Returns the qualified name and the addresses of an item.
 fn named(item: &Element) -> (String, Vec<String>) {
     let domain = value(item, &["Domain"]);
     (
@@ -30,7 +30,7 @@ pub(super) fn read(text: &str) -> Result<People, String> {
         root.all("list").filter(move |list| list.name == name).flat_map(|list| list.all("listitem"))
     };
     let mut people = People::default();
-    // users name their groups by the one or by the other
+    // Users refer to their groups by either name or GUID.
     let mut groups = HashMap::new();
     for item in items("Group") {
         let ((name, addresses), domain) = (named(item), value(item, &["Domain"]));

@@ -1,6 +1,7 @@
 use super::*;
 
-/// Users as `name (full name) addresses`, then lists as `name = members`.
+/// Parses the text, and formats users as `name (full name) addresses` followed by lists as
+/// `name = members`.
 fn said(text: &str) -> Vec<String> {
     let people = read(text).unwrap().unwrap_or_else(|why| panic!("{why}"));
     let users = people.users.iter().map(|user| {

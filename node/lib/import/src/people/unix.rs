@@ -1,8 +1,10 @@
-//! Files with a line for each: `name:password:uid:gid:full name:…`, `alias: target, target` and `alias@domain target, target`.
+//! Parses line-oriented files: `name:password:uid:gid:full name:…`, `alias: target, target` and
+//! `alias@domain target, target`.
 
 use super::{List, People, User};
 
-/// Lines without comments; one that begins with a blank goes on with the one before.
+/// Returns the logical lines without comments. A line that begins with whitespace continues the
+/// previous one.
 fn logical(text: &str) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for line in
@@ -20,7 +22,8 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || ";,|\":".contains(c))
 }
 
-/// Most lines must fit, and the first: that of a table does not.
+/// Parses the text if its first line and most other lines have one of the formats. The header line
+/// of a CSV table does not.
 pub(super) fn read(text: &str) -> Option<People> {
     let lines = logical(text);
     let fit = |fits: fn(&str) -> bool| {
@@ -46,7 +49,7 @@ pub(super) fn read(text: &str) -> Option<People> {
     } else {
         return None;
     }
-    // by their numbers: they may have passwords
+    // Entries are reported only by number, because they may contain passwords.
     people.notes.extend(
         unread
             .iter()
@@ -56,7 +59,7 @@ pub(super) fn read(text: &str) -> Option<People> {
     Some(people)
 }
 
-/// `Some(None)`: an account of the system.
+/// Parses a passwd line. Returns `Some(None)` for a system account.
 fn user(line: &str) -> Option<Option<User>> {
     let fields: Vec<&str> = line.split(':').collect();
     let [name, password, rest @ ..] = &fields[..] else { return None };
@@ -94,7 +97,7 @@ fn user(line: &str) -> Option<Option<User>> {
     }))
 }
 
-/// `Some(None)`: a line that only says that a domain or a mailbox is there.
+/// Parses an alias line. Returns `Some(None)` for a line that only declares a domain or a mailbox.
 fn alias(line: &str) -> Option<Option<List>> {
     let line = line.split(" #").next().unwrap_or_default();
     let (name, targets) = match line.split_once(':').filter(|(name, _)| is_name(name.trim_end())) {
@@ -113,7 +116,7 @@ fn alias(line: &str) -> Option<Option<List>> {
     };
     let name =
         if name.starts_with('@') { format!("*{name}") } else { name.to_owned() }.to_lowercase();
-    // a command has blanks in it
+    // A pipe command may contain spaces.
     let parts = targets.split(',').map(|part| part.trim().trim_matches('"')).flat_map(|part| {
         match part.starts_with('|') {
             true => vec![part],

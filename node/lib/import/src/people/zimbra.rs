@@ -1,4 +1,5 @@
-//! What `zmprov -l gaa -v` and `zmprov gadl -v` print: a line `# name …` or `# distributionList …`, then `attribute: value`.
+//! Parses the output of `zmprov -l gaa -v` and `zmprov gadl -v`, in which a line `# name …` or
+//! `# distributionList …` is followed by `attribute: value` lines.
 
 use super::{List, People, User};
 
@@ -15,7 +16,7 @@ const PERSON: [(&str, &str); 10] = [
     ("homePhone", "home_phone"),
 ];
 
-/// Whether it is a list, and its name.
+/// Parses a heading line. Returns whether it introduces a distribution list, and the name.
 fn heading(line: &str) -> Option<(bool, String)> {
     let mut words = line.strip_prefix("# ")?.split(' ');
     let kind = words.next().filter(|kind| matches!(*kind, "name" | "distributionList"))?;

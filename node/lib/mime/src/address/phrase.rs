@@ -1,11 +1,14 @@
-//! Text written into header fields: encoded words (RFC 2047), atoms and quoted strings (RFC 5322 §3.2).
+//! Formats text for header fields as encoded words (RFC 2047), atoms or quoted strings
+//! (RFC 5322 §3.2).
 
 use crate::decode_words;
 
-/// Longest text within one encoded word, encoded: the word has 75 characters at most (RFC 2047 §2).
+/// Maximum length of the encoded text in one encoded word, which may have at most 75 characters in
+/// total (RFC 2047 §2).
 const MAX_WORD: usize = 60;
 
-/// Text as encoded words, for names and subjects alike; several are separated by line ends with a space behind.
+/// Encodes text as encoded words that are valid in both display names and subjects. Multiple words
+/// are separated by a line fold.
 pub fn encode(text: &str) -> String {
     let (mut out, mut length) = (String::from("=?utf-8?Q?"), 0);
     for c in text.chars() {
@@ -29,7 +32,8 @@ pub fn encode(text: &str) -> String {
     out + "?="
 }
 
-/// Text as a phrase, such as a display name: atoms if it can be, else a quoted string, else encoded words.
+/// Formats text as a phrase, such as a display name. Uses atoms if possible, then a quoted string,
+/// and otherwise encoded words.
 pub(crate) fn phrase(text: &str) -> String {
     let text = decode_words(text);
     let text = text.replace(char::is_control, " ");

@@ -1,24 +1,26 @@
-//! Address lists of those who claim to have written a message: what could be read in two ways is none.
+//! A strict parser for the address lists in originator fields. It rejects any input that could be
+//! interpreted in two ways.
 
 use super::token::{Token, Tokens};
 
-/// Most addresses in one field.
+/// Maximum number of addresses in one field.
 const MAX_ADDRESSES: usize = 100;
-/// Most comments in one: some readers count only so many.
+/// Maximum number of comments nested in one comment. Some parsers track only a limited depth.
 const MAX_COMMENTS: usize = 8;
 
-/// Addresses of a mailbox-list (RFC 5322 §3.4), as they are written. `None` if it is not one: groups, unbalanced quotes, text that is
-/// neither name nor address, encoded words with characters that others take for the end of something.
+/// Returns the addresses of a mailbox-list (RFC 5322 §3.4) as they are written. Returns `None` for
+/// groups, unbalanced quotes, text that is neither a name nor an address, and encoded words with
+/// characters that other parsers treat as delimiters.
 pub fn mailbox_list(value: &str) -> Option<Vec<String>> {
     list(value, false, MAX_ADDRESSES)
 }
 
-/// The same of an address-list, which may have groups.
+/// Like [`mailbox_list`], but parses an address-list, which may contain groups.
 pub fn address_list(value: &str) -> Option<Vec<String>> {
     list(value, true, usize::MAX)
 }
 
-/// What ends a piece of a list.
+/// The delimiter that ends a list element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
     Value,
@@ -27,7 +29,7 @@ enum End {
     Semicolon,
 }
 
-/// What stands before that.
+/// The content of a list element.
 #[derive(Debug, PartialEq, Eq)]
 enum Piece {
     Nothing,
@@ -38,7 +40,7 @@ enum Piece {
 fn list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
     let mut tokens = Tokens::of(value);
     let mut addresses = Vec::new();
-    // `after`: the end of the piece before
+    // `after` is the terminator of the previous element.
     let (mut in_group, mut after) = (false, End::Comma);
     loop {
         let (piece, end) = piece(&mut tokens)?;
@@ -49,7 +51,7 @@ fn list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
             (Piece::Address(address), _) if after != End::Semicolon && end != End::Colon => {
                 addresses.push(address)
             }
-            // an empty group, and what follows a group
+            // An empty element is valid only in an empty group and after a group.
             (Piece::Nothing, End::Semicolon) if after == End::Colon => {}
             (Piece::Nothing, End::Comma | End::Value) if after == End::Semicolon => {}
             _ => return None,
@@ -65,7 +67,7 @@ fn list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
     }
 }
 
-/// `addr-spec`, `[phrase] <addr-spec>`, or the name of a group.
+/// Parses an `addr-spec`, a `[phrase] <addr-spec>` or the name of a group.
 fn piece(tokens: &mut Tokens<'_>) -> Option<(Piece, End)> {
     let (mut plain, mut angle) = (String::new(), None);
     let (mut words, mut gap, mut after_quotes) = (0, true, false);
@@ -82,7 +84,7 @@ fn piece(tokens: &mut Tokens<'_>) -> Option<(Piece, End)> {
             }
             _ if angle.is_some() => return None,
             Token::Mark('<') => angle = Some(in_brackets(tokens)?),
-            // a quoted string is a word of its own, unless it is the local part
+            // A quoted string is a separate word, unless it is the local part.
             Token::Quoted(text) if gap && is_clean(text) => plain.push_str(text),
             Token::Word(text) if is_word(text) => plain.push_str(text),
             Token::Mark('@') => plain.push('@'),
@@ -93,7 +95,7 @@ fn piece(tokens: &mut Tokens<'_>) -> Option<(Piece, End)> {
         (gap, after_quotes) = (false, matches!(token, Token::Quoted(_)));
     };
     let piece = match angle {
-        // an address in the display name is what phishing looks like, but it is legal and common
+        // An address in the display name is typical of phishing, but is also legal and common.
         Some(address) => Piece::Address(address),
         None if words == 0 => Piece::Nothing,
         None if end == End::Colon => Piece::Phrase,
@@ -120,7 +122,8 @@ fn is_clean(text: &str) -> bool {
     !text.contains(|c: char| c.is_control() && c != '\t')
 }
 
-/// Whether nobody else finds the end of a word in an encoded one or an address literal.
+/// Returns whether the word is free of characters that another parser could treat as delimiters
+/// inside an encoded word or an address literal.
 fn is_word(text: &str) -> bool {
     !text.contains(|c: char| c.is_control() || "\\\"(),:;<>@ ".contains(c))
 }

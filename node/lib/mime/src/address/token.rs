@@ -1,23 +1,25 @@
-//! Tokens of structured fields (RFC 5322 §3.2), for whoever reads addresses, tolerantly or strictly.
+//! Tokenises structured header fields (RFC 5322 §3.2) for both the lenient and the strict address
+//! parser.
 
-/// A piece of a field.
+/// A token of a structured field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
-    /// White space.
+    /// Whitespace.
     Space,
-    /// A run without special characters; encoded words (RFC 2047) and address literals are one, whatever is in them.
+    /// A run of non-special characters. An encoded word (RFC 2047) or an address literal is one
+    /// word, whatever it contains.
     Word(&'a str),
-    /// With its quotes.
+    /// A quoted string, including its quotes.
     Quoted(&'a str),
-    /// With its parentheses.
+    /// A comment, including its parentheses.
     Comment(&'a str),
-    /// A quoted string or comment that goes on to the end.
+    /// An unterminated quoted string or comment, which extends to the end of the value.
     Unclosed(&'a str),
-    /// One of `<>,;:@`, or a character that stands where it may not.
+    /// One of `<>,;:@`, or a character that is not allowed at its position.
     Mark(char),
 }
 
-/// Cuts an unfolded value into tokens.
+/// An iterator over the tokens of an unfolded field value.
 #[derive(Clone)]
 pub(crate) struct Tokens<'a> {
     rest: &'a str,
@@ -80,7 +82,7 @@ fn word(bytes: &[u8]) -> usize {
     length.map_or(bytes.len(), |length| length + 1)
 }
 
-/// Length with the quotes, if it is closed.
+/// Returns the length of a quoted string including its quotes, or `None` if it is unterminated.
 fn quoted(bytes: &[u8]) -> Option<usize> {
     let mut escaped = false;
     let end = bytes.iter().skip(1).position(|byte| {
@@ -91,7 +93,8 @@ fn quoted(bytes: &[u8]) -> Option<usize> {
     end.map(|end| end + 2)
 }
 
-/// Length with the parentheses, comments in it included, if it is closed.
+/// Returns the length of a comment including its parentheses and nested comments, or `None` if it
+/// is unterminated.
 pub(crate) fn comment(bytes: &[u8]) -> Option<usize> {
     let (mut depth, mut escaped) = (0_usize, false);
     let end = bytes.iter().position(|byte| {
@@ -107,13 +110,14 @@ pub(crate) fn comment(bytes: &[u8]) -> Option<usize> {
     end.map(|end| end + 1)
 }
 
-/// `[192.0.2.1]`, `[IPv6:2001:db8::1]`.
+/// Returns the length of an address literal such as `[192.0.2.1]` or `[IPv6:2001:db8::1]`.
 fn literal(bytes: &[u8]) -> Option<usize> {
     let end = bytes.iter().take(64).position(|byte| matches!(byte, b']' | b' ' | b'<'))?;
     (bytes.get(end) == Some(&b']')).then_some(end + 1)
 }
 
-/// Length of an encoded word at the start of `text`. Programs write white space, commas and more into it.
+/// Returns the length of the encoded word at the start of `text`. Some clients put whitespace,
+/// commas and other specials inside it.
 fn encoded_word(text: &str) -> Option<usize> {
     let inner = text.strip_prefix("=?")?;
     let (charset, rest) =
@@ -123,7 +127,7 @@ fn encoded_word(text: &str) -> Option<usize> {
             && !charset.contains(' ')
     })?;
     let bytes = encoded.as_bytes();
-    // another one begins, or an address: this one was never closed
+    // If another encoded word or an address begins first, this word is unterminated.
     let end = bytes.iter().enumerate().position(|(at, byte)| match byte {
         b'<' | b'"' => true,
         b'?' => bytes.get(at + 1) == Some(&b'='),
@@ -133,7 +137,8 @@ fn encoded_word(text: &str) -> Option<usize> {
     (bytes.get(end) == Some(&b'?')).then_some(2 + charset.len() + 3 + end + 2)
 }
 
-/// Without the quotes or parentheses and the backslashes of quoted pairs.
+/// Returns the text of a token without its quotes or parentheses and without the backslashes of
+/// quoted pairs.
 pub(crate) fn content(token: Token<'_>) -> String {
     let inner = match token {
         Token::Quoted(text) | Token::Comment(text) => text.get(1..text.len() - 1),

@@ -1,12 +1,13 @@
-//! Address lists written as RFC 5322 §3.4 wants them.
+//! Formats address lists according to RFC 5322 §3.4.
 
 use super::phrase::{self, is_atom, quoted};
 use crate::MailAddress;
 
-/// Longest line that is aimed at (RFC 5322 §2.1.1), with the field's name.
+/// The width at which a list is folded, so that a line with the field name stays within the
+/// recommended length (RFC 5322 §2.1.1).
 const LINE: usize = 66;
 
-/// A list as the value of a field, folded. Display names beyond ASCII become encoded words.
+/// Formats an address list as a folded field value. Non-ASCII display names become encoded words.
 pub fn write(list: &[MailAddress]) -> String {
     let (mut out, mut line, mut in_group, mut first) = (String::new(), 0, false, true);
     for address in list {

@@ -1,4 +1,4 @@
-//! What the fields of a header say about a part and a message.
+//! Extracts the description of a part, and the envelope of a message, from header fields.
 
 use std::borrow::Cow;
 
@@ -9,12 +9,12 @@ use crate::{
     media, params,
 };
 
-/// Bytes of text that are kept of one message; what comes after is left out.
+/// Maximum number of bytes of header text that are kept per message. Further text is dropped.
 const MAX_TEXT: usize = 1 << 20;
-/// Longest value of one field that is kept, in bytes.
+/// Maximum number of bytes that are kept of one field value.
 const MAX_VALUE: usize = 64 << 10;
 
-/// Bytes of text that may still be kept of a message.
+/// The number of bytes of header text that may still be kept for a message.
 pub(super) struct Room(usize);
 
 impl Default for Room {
@@ -41,12 +41,12 @@ pub(super) struct Values<'a> {
 }
 
 impl<'a> Values<'a> {
-    /// `outer` is the header of the whole message: it names a charset where this one does not.
+    /// `outer` is the top-level header, whose charset is used if this header declares none.
     pub(super) fn new(header: &'a [u8], outer: &'a [u8], room: &'a mut Room) -> Self {
         Self { header, charset: Charset::within(header, outer), room, is_complete: true }
     }
 
-    /// Fills in what the Content fields say. Returns false if a limit cut short the type, the
+    /// Fills in the part from the Content fields. Returns false if a limit cut short the type, the
     /// disposition or the transfer encoding.
     pub(super) fn describe(mut self, part: &mut Part) -> bool {
         let mut is_typed = false;
@@ -58,14 +58,16 @@ impl<'a> Values<'a> {
             }
         }
         if part.kind.is_empty() {
-            // a single word that says nothing: text, unless it is a file
+            // The type is a single unrecognised word, so the part is treated as text unless it has
+            // a file name.
             let is_file = part.file_name().is_some();
             (part.kind, part.subtype) = media::guess(is_file);
         }
         self.is_complete
     }
 
-    /// Where there are two, the first counts, unless only the second one says how to find the parts.
+    /// Applies a Content-Type field. If there are several, the first one applies, unless only a
+    /// later one declares a multipart boundary.
     fn content_type(&mut self, part: &mut Part, field: &Field<'_>, is_typed: &mut bool) {
         let (media, params) = self.params(field);
         let has_parts =
@@ -111,7 +113,7 @@ impl<'a> Values<'a> {
         if fits { (first, params) } else { (first, Vec::new()) }
     }
 
-    /// ENVELOPE.
+    /// Builds the IMAP ENVELOPE.
     pub(super) fn envelope(mut self) -> MailEnvelope {
         let mut envelope = MailEnvelope::default();
         for field in Fields::of(self.header) {
@@ -125,9 +127,11 @@ impl<'a> Values<'a> {
         envelope
     }
 
-    /// The first field of a name counts; of address fields, all.
+    /// Applies one field to the envelope. Repeated address fields are combined, and for other
+    /// fields the first one applies.
     fn envelope_field(&mut self, envelope: &mut MailEnvelope, field: &Field<'_>) {
-        // no copy of each name: most fields are others
+        // Names are compared in place to avoid allocation, because most fields are not envelope
+        // fields.
         let list = match () {
             () if field.is("from") => &mut envelope.from,
             () if field.is("sender") => &mut envelope.sender,

@@ -1,4 +1,4 @@
-//! What is in a part: without its transfer encoding, and as text.
+//! Decodes the content of a part from its transfer encoding and its charset.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,8 @@ use mail_parser::decoders::base64::base64_decode;
 use crate::{Part, charset, quoted_printable};
 
 impl Part {
-    /// Its bytes within the message that it is a part of. An encoding that nobody knows is taken for none.
+    /// Returns the decoded bytes of the part, which must belong to `message`. An unknown transfer
+    /// encoding is treated as the identity encoding.
     pub fn content<'a>(&self, message: &'a [u8]) -> Cow<'a, [u8]> {
         let raw = message.get(self.body as usize..self.end as usize).unwrap_or_default();
         match self.encoding.as_str() {
@@ -17,23 +18,24 @@ impl Part {
         }
     }
 
-    /// In its charset; where that is unknown or does not fit, UTF-8 or Windows-1252.
+    /// Returns the content as text. If the declared charset is unknown or does not fit, UTF-8 or
+    /// Windows-1252 is used.
     pub fn text(&self, message: &[u8]) -> String {
         let bytes = self.content(message);
-        // many programs say ASCII and write UTF-8
+        // Many clients declare ASCII but send UTF-8.
         let name = self.param("charset").filter(|name| !name.eq_ignore_ascii_case("us-ascii"));
         let named = name.as_ref().and_then(|name| charset::decode(name.as_bytes(), &bytes));
         match (named, std::str::from_utf8(&bytes)) {
             (Some(text), _) if !text.contains(char::REPLACEMENT_CHARACTER) => text,
             (_, Ok(text)) => text.to_owned(),
-            // one broken letter is no reason to misread the others
+            // One invalid character does not justify decoding the rest with another charset.
             (Some(text), _) if charset::is_mostly_good(&text) => text,
             _ => charset::Charset::of(&[]).decode(&bytes).into_owned(),
         }
     }
 }
 
-/// Decodes base64 (RFC 2045 §6.8): what is not in the alphabet is skipped.
+/// Decodes base64 (RFC 2045 §6.8), skipping characters outside the alphabet.
 pub fn base64(raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(raw.len() / 4 * 3);
     let (mut bits, mut count) = (0u32, 0);

@@ -1,4 +1,4 @@
-//! Structures of messages, and what must not happen with hostile ones.
+//! Tests for message structure parsing, including its limits on hostile input.
 
 use std::time::Duration;
 
@@ -52,14 +52,14 @@ fn shapes_of_messages() {
         (multipart("digest", "o", &["\r\nSubject: a\r\n\r\nb"]),
             "multipart/digest(message/rfc822<text/plain>)"),
         (encoded.into(), "application/octet-stream"),
-        // the outer delimiter ends an inner multipart that was never closed
+        // The outer delimiter ends an unterminated inner multipart.
         ("Content-Type: multipart/mixed; boundary=o\r\n\r\n--o\r\n\
           Content-Type: multipart/mixed; boundary=i\r\n\r\n--i\r\n\r\none\r\n--o\r\n\r\ntwo\r\n--o--".into(),
             "multipart/mixed(multipart/mixed(text/plain) text/plain)"),
-        // a boundary that is the beginning of another
+        // One boundary is a prefix of another.
         ("Content-Type: multipart/mixed; boundary=ab\r\n\r\n--abc\r\n\r\nno\r\n--ab\r\n\r\nyes\r\n--ab--".into(),
             "multipart/mixed(text/plain)"),
-        // lines that end with LF alone
+        // Lines end with a bare LF.
         ("Content-Type: multipart/mixed; boundary=x\n\n--x\n\none\n--x--\n".into(), "multipart/mixed(text/plain)"),
     ] {
         assert_eq!(shape(&Structure::parse(message.as_bytes()).root), expected, "{message}");

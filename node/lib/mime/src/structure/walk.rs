@@ -1,5 +1,5 @@
-//! One pass over a message that finds its parts. Work is linear in the length of the message, depth
-//! and number of parts are bounded, and what lies beyond the bounds stays opaque text.
+//! A single-pass MIME parser. The work is linear in the length of the message. The depth and number
+//! of parts are bounded, and content beyond the bounds is treated as opaque.
 
 use super::content::{Room, Values};
 use crate::{
@@ -25,45 +25,45 @@ pub(super) fn structure(bytes: &[u8]) -> (Structure, bool) {
 
 struct Walker<'a> {
     bytes: &'a [u8],
-    /// Where the next line begins.
+    /// The offset of the next line.
     at: usize,
-    /// Its number.
+    /// The number of the next line.
     line: u32,
     parts: usize,
-    /// Text that may still be kept.
     room: Room,
-    /// Header of the whole message.
+    /// The top-level header.
     outer: &'a [u8],
-    /// Of the multiparts around, the outermost first.
+    /// The boundaries of the enclosing multiparts, outermost first.
     boundaries: Vec<Vec<u8>>,
     /// No part, and nothing that identifies a part, has been skipped so far.
     is_complete: bool,
 }
 
-/// How a part ends.
+/// The end of a part.
 #[derive(Clone, Copy)]
 struct End {
-    /// Offset behind its last byte.
+    /// The offset after the part's last byte.
     at: usize,
-    /// Number of the line that ends it.
+    /// The number of the line that ends the part.
     line: u32,
-    /// Which multipart's delimiter that is; `None` at the end of the message.
+    /// The nesting level of the multipart whose delimiter ends the part, or `None` at the end of
+    /// the message.
     level: Option<usize>,
-    /// It was the last delimiter.
+    /// The delimiter is a close delimiter.
     close: bool,
 }
 
-/// Header of a part.
+/// The position of a part's header.
 struct Header {
     start: usize,
     body: usize,
     line: u32,
-    /// The part ended within the header.
+    /// This is set if the part ended inside its header.
     end: Option<End>,
 }
 
 impl Walker<'_> {
-    /// A message whose header begins here.
+    /// Parses a message whose header begins at the current position.
     fn message(&mut self, depth: usize) -> (Structure, End) {
         let start = self.at;
         let (root, end, body) = self.part(depth, false);
@@ -72,7 +72,8 @@ impl Walker<'_> {
         (Structure { envelope, root }, end)
     }
 
-    /// A part whose header begins here, where it ends, and where its body begins.
+    /// Parses a part whose header begins at the current position. Returns the part, its end and the
+    /// offset of its body.
     fn part(&mut self, depth: usize, in_digest: bool) -> (Part, End, usize) {
         self.parts += 1;
         let header = self.header();
@@ -100,7 +101,7 @@ impl Walker<'_> {
             self.is_complete &= !is_too_deep && !is_encoded;
             make_opaque(&mut part);
         }
-        // an empty body: the line end before the delimiter is that of the blank line
+        // If the body is empty, the line ending before the delimiter is that of the blank line.
         end.at = end.at.max(header.body);
         part.end = offset(end.at);
         part.lines = end.line.saturating_sub(header.line);
@@ -110,7 +111,7 @@ impl Walker<'_> {
                 .get(header.body..end.at)
                 .is_some_and(|b| b.is_empty() || b.ends_with(b"\n"))
         {
-            // the line end before a delimiter belongs to the delimiter
+            // The line ending before a delimiter belongs to the delimiter.
             part.lines = part.lines.saturating_sub(1);
         }
         (part, end, header.body)
@@ -134,11 +135,11 @@ impl Walker<'_> {
             }
         }
         self.boundaries.truncate(level);
-        // the epilogue belongs to the multipart
+        // The epilogue belongs to the multipart.
         if end.level == Some(level) { self.skip() } else { end }
     }
 
-    /// Goes on to the next delimiter of any multipart around, or to the end.
+    /// Advances to the next delimiter of any enclosing multipart, or to the end of the message.
     fn skip(&mut self) -> End {
         while self.at < self.bytes.len() {
             if let Some(end) = self.step() {
@@ -148,7 +149,7 @@ impl Walker<'_> {
         End { at: self.bytes.len(), line: self.line, level: None, close: false }
     }
 
-    /// Reads one line, which may be a delimiter.
+    /// Reads one line, and returns the end of the part if the line is a delimiter.
     fn step(&mut self) -> Option<End> {
         let start = self.at;
         let next = line_end(self.bytes, start);
@@ -169,7 +170,7 @@ impl Walker<'_> {
         let line = line.strip_prefix(b"--")?.trim_ascii_end();
         let unclosed = line.strip_suffix(b"--");
         self.boundaries.iter().enumerate().rev().find_map(|(level, boundary)| {
-            // trailing white space is no part of a boundary (RFC 2046 §5.1.1)
+            // Trailing whitespace is not part of a boundary (RFC 2046 §5.1.1).
             let boundary = boundary.trim_ascii_end();
             (line == boundary)
                 .then_some((level, false))
@@ -183,7 +184,7 @@ impl Walker<'_> {
         while self.at < self.bytes.len() {
             let (at, number) = (self.at, self.line);
             if let Some(end) = self.step() {
-                // the header ended without a blank line: so did the part
+                // A delimiter ended the part before any blank line.
                 let start = start.min(end.at);
                 return self.text_behind(start, end.at, first).unwrap_or(Header {
                     start,
@@ -206,7 +207,8 @@ impl Walker<'_> {
         self.text_behind(start, self.at, first).unwrap_or(whole)
     }
 
-    /// Goes back to the text in a header that no blank line ended, if there is some.
+    /// Moves back to the start of the body text, if there is any, in a header that no blank line
+    /// ended.
     fn text_behind(&mut self, start: usize, end: usize, line: u32) -> Option<Header> {
         let header = self.bytes.get(start..end)?;
         let length = behind_known(header);
@@ -242,7 +244,8 @@ fn is_identity(encoding: &str) -> bool {
     !matches!(encoding, "base64" | "quoted-printable")
 }
 
-/// What was meant to have parts but has none is no multipart and no message for a client.
+/// Changes the type of a multipart or message part that has no parsed children, so that clients do
+/// not expect any.
 fn make_opaque(part: &mut Part) {
     if part.kind == "multipart" {
         (part.kind, part.subtype) = ("text".into(), "plain".into());
@@ -252,7 +255,7 @@ fn make_opaque(part: &mut Part) {
     }
 }
 
-/// Messages are far below 4 GiB (the limit of a store).
+/// Converts an offset to `u32`. Messages are far smaller than 4 GiB, which is the limit of a store.
 fn offset(at: usize) -> u32 {
     u32::try_from(at).unwrap_or(u32::MAX)
 }

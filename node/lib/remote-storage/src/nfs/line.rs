@@ -1,4 +1,5 @@
-//! Files over one connection of NFS. The server follows no links, and neither does this.
+//! File operations over one NFS connection. Neither the server nor this client follows symbolic
+//! links.
 
 use nfs3_client::{
     Nfs3Client, RpcError,
@@ -11,13 +12,13 @@ use nfs3_client::{
 use super::wire::Wire;
 use crate::{Entry, Error, Fault, Kind, Result, names};
 
-/// Most bytes of one call.
+/// The maximum number of bytes in one READ or WRITE call.
 const PIECE: u32 = 1 << 20;
 
 pub(crate) struct Line {
     client: Nfs3Client<Wire>,
     export: nfs_fh3,
-    /// Bytes that the server reads, and writes, at once.
+    /// The server's maximum READ and WRITE sizes.
     reads: u32,
     writes: u32,
 }
@@ -43,7 +44,7 @@ fn ok<T, E>(answer: std::result::Result<Nfs3Result<T, E>, RpcError>) -> Result<T
         S::NFS3ERR_NOSPC | S::NFS3ERR_DQUOT => Fault::Full,
         S::NFS3ERR_PERM | S::NFS3ERR_ACCES | S::NFS3ERR_ROFS => Fault::Refused,
         S::NFS3ERR_ISDIR | S::NFS3ERR_NAMETOOLONG | S::NFS3ERR_INVAL => Fault::Invalid,
-        // mended by mounting anew, or by waiting
+        // These errors are resolved by remounting or by waiting.
         S::NFS3ERR_STALE | S::NFS3ERR_BADHANDLE | S::NFS3ERR_BAD_COOKIE | S::NFS3ERR_JUKEBOX => {
             Fault::Away
         }
@@ -79,7 +80,7 @@ impl Line {
                     let folder =
                         n::MKDIR3args { where_: at(&handle, name), attributes: mode(0o700) };
                     let made = ok(self.client.mkdir(&folder).await);
-                    // somebody else may have made it meanwhile
+                    // Another client may have created the directory concurrently.
                     self.look(&handle, name).await.map_err(|error| made.err().unwrap_or(error))?
                 }
                 found => found?,
@@ -142,7 +143,8 @@ impl Line {
         }
     }
 
-    /// Folders are made, and names changed, on disk before the server answers: only the content needs a commit.
+    /// Writes a file atomically. MKDIR and RENAME are durable before the server replies, so only
+    /// the content needs a COMMIT.
     pub(super) async fn put(&mut self, path: &str, content: &[u8]) -> Result<()> {
         let (folder, name) = names::split(path);
         let (folder, temporary) = (self.find(folder, true).await?, names::temporary());
@@ -183,7 +185,7 @@ impl Line {
             boots.push(written.verf);
         }
         let kept = ok(self.client.commit(&n::COMMIT3args { file, offset: 0, count: 0 }).await)?;
-        // another verifier: the server has lost what it had not written yet
+        // A changed write verifier means that the server has lost uncommitted data.
         if boots.iter().any(|boot| *boot != kept.verf) {
             return Err(Fault::Away.of("the server was restarted meanwhile"));
         }

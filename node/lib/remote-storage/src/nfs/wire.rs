@@ -1,4 +1,4 @@
-//! The connections under NFS: reserved ports, and whole records of RPC.
+//! The TCP transport for NFS: reserved source ports and RPC record reassembly.
 
 use std::{
     io,
@@ -14,22 +14,22 @@ use tokio::{
 
 use crate::{Fault, Result, guarded, net};
 
-/// Most servers take calls only from ports below 1024. These are clear of the ports of mail.
+/// Most servers accept calls only from ports below 1024. This range avoids the mail ports.
 const RESERVED: Range<u16> = 665..988;
-/// Largest answer: what is asked for at once, and its head.
+/// The maximum size of a reply: the largest read plus its header.
 const MAX_RECORD: usize = 2 << 20;
 /// Marks the last fragment of a record (RFC 5531 §11).
 const LAST: u32 = 1 << 31;
 
-/// Hands the library each answer as one fragment of bounded size, and the end of the connection as an error. By itself it
-/// knows no fragments, and reads on for ever at the end.
+/// Passes each reply to the NFS library as a single fragment of bounded size, and reports EOF as an
+/// error. The library does not support fragments and loops forever at EOF.
 pub(super) struct Wire {
     stream: TcpStream,
     record: io::Cursor<Vec<u8>>,
 }
 
 impl Wire {
-    /// From a reserved port if this process may have one.
+    /// Connects from a reserved port if the process is allowed to bind one.
     pub(super) async fn connect(host: &str, port: u16) -> Result<Self> {
         let plain = net::connect(host, port).await?;
         let away = |error: io::Error| Fault::Away.of(format!("{host}, port {port}: {error}"));
@@ -80,7 +80,8 @@ async fn from_reserved(to: SocketAddr) -> Option<TcpStream> {
 impl nfs3_client::io::AsyncRead for Wire {
     async fn async_read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
         if self.record.position() == self.record.get_ref().len() as u64 {
-            // a long listing or a large file has much more time, but not for a server that says nothing
+            // A long listing or a large file has a much longer overall timeout, which must not
+            // apply to an unresponsive server.
             let record = timeout(guarded::time_for(MAX_RECORD as u64), self.next_record());
             self.record = io::Cursor::new(record.await??);
         }

@@ -1,67 +1,68 @@
-//! Headers that change what a request means (RFC 9110 §13, 4918 §10, 6638 §8, 7240).
+//! Request headers that affect DAV semantics (RFC 9110 §13, RFC 4918 §10, RFC 6638 §8, RFC 7240).
 
 use super::error::Refused;
 
-/// What the headers of a request say.
+/// The parsed DAV headers of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Headers {
-    /// Only if the resource is as the client thinks.
     pub only: Conditions,
-    /// `Depth`; what it is without one depends on the method.
+    /// `Depth`. The default depends on the method.
     pub depth: Option<Depth>,
-    /// `Prefer: return=minimal` or `Brief: t`: leave out what is not there.
+    /// `Prefer: return=minimal` or `Brief: t`: missing properties are omitted from the response.
     pub minimal: bool,
-    /// `Prefer: return=representation`: the stored object answers a PUT.
+    /// `Prefer: return=representation`: the response to a PUT should contain the stored object.
     pub representation: bool,
-    /// `Overwrite`: COPY and MOVE may replace something.
+    /// `Overwrite`: COPY and MOVE may replace the destination.
     pub overwrite: bool,
-    /// `Destination`, as it was written.
+    /// `Destination`, unparsed.
     pub destination: Option<String>,
-    /// `Schedule-Reply`: the organiser hears of a removed invitation.
+    /// `Schedule-Reply`: the organizer is notified when an invitation is deleted.
     pub schedule_reply: bool,
-    /// `Timeout` in seconds; `None`: the client does not care.
+    /// `Timeout` in seconds, or `None` if the client gives no finite value.
     pub timeout: Option<u32>,
 }
 
-/// How far down a request goes.
+/// The value of the `Depth` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
-    /// The resource itself.
+    /// The resource alone.
     Zero,
-    /// And what is directly in it.
+    /// The resource and its direct members.
     One,
-    /// And everything below.
+    /// The resource and all of its descendants.
     Infinity,
 }
 
-/// Conditions on the version of a resource.
+/// The conditional headers of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conditions {
     matches: Option<Tags>,
     differs: Option<Tags>,
     schedule_tag: Option<String>,
-    /// `If`: one of the lists has to hold, with all that is in it.
+    /// The lists of the `If` header. All conditions of at least one list must be true.
     lists: Option<Vec<Vec<State>>>,
 }
 
-/// Versions, without quotes. Whether one is marked as weak does not count: a proxy that compresses marks them so, ours are all strong,
-/// and a phone behind it must be able to save.
+/// Entity tags, without quotes.
+///
+/// The weak marker is ignored. All of this server's tags are strong, but a compressing proxy marks
+/// them as weak, and a client behind such a proxy must still be able to save.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Tags {
     Any,
     These(Vec<String>),
 }
 
-/// A condition of `If`.
+/// A condition in an `If` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct State {
     not: bool,
-    /// `None`: a lock, and there are none here.
+    /// The entity tag, or `None` for a lock token. This server has no locks.
     tag: Option<String>,
 }
 
 impl Headers {
-    /// Reads all headers of a request; those that do not belong here are passed over.
+    /// Parses the headers of a request, ignoring those that are unrelated to DAV.
     pub fn read<'a>(
         headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
     ) -> Result<Self, Refused> {
@@ -136,13 +137,16 @@ impl Headers {
 }
 
 impl Conditions {
-    /// Whether the client says that there is nothing yet.
+    /// Returns whether the request has `If-None-Match: *`.
     pub fn wants_new(&self) -> bool {
         self.differs == Some(Tags::Any)
     }
 
-    /// Whether the request may go on, with the `ETag` and the `Schedule-Tag` that the resource has now, if it is there. Otherwise
-    /// the status that answers it: 412, or 304 if it only `reads` what the client has already.
+    /// Evaluates the preconditions against the current `ETag` and `Schedule-Tag` of the resource,
+    /// which are `None` if it does not exist.
+    ///
+    /// The error is the response status: 412, or 304 if `is_read` is set and the client already has
+    /// the current version.
     pub fn check(
         &self,
         tag: Option<&str>,
@@ -180,7 +184,7 @@ fn add(to: &mut Option<Tags>, more: Tags) {
     });
 }
 
-/// `"a", W/"b"` or `*`
+/// Parses `"a", W/"b"` or `*`.
 fn tags(mut text: &str) -> Option<Tags> {
     if text == "*" {
         return Some(Tags::Any);
@@ -197,7 +201,7 @@ fn tags(mut text: &str) -> Option<Tags> {
     Some(Tags::These(tags))
 }
 
-/// A version at the beginning, and what follows. Some programs leave out the quotes.
+/// Parses one entity tag, and returns it with the remaining text. Some clients omit the quotes.
 fn tag(text: &str, end: char) -> Option<(String, &str)> {
     let text = text.strip_prefix("W/").unwrap_or(text);
     let (tag, rest) = match text.strip_prefix('"') {
@@ -207,8 +211,10 @@ fn tag(text: &str, end: char) -> Option<(String, &str)> {
     Some((tag.trim_end().to_owned(), rest))
 }
 
-/// `(["etag"] Not <lock>) (<lock>)`, each with or without the address of a resource before it. That is taken to be the requested
-/// one: if it is another, the version differs and nothing is lost.
+/// Parses `(["etag"] Not <lock>) (<lock>)`, where each list may follow a resource tag.
+///
+/// A resource tag is assumed to name the request target. If it names another resource, the entity
+/// tag does not match, so no data is lost.
 fn lists(mut text: &str) -> Option<Vec<Vec<State>>> {
     let mut lists = Vec::new();
     while !text.is_empty() {
@@ -263,7 +269,7 @@ mod tests {
             ("If-Match", "", Err(412), Err(412), Err(412)),
             ("If-None-Match", "*", Err(412), Err(412), Ok(())),
             ("If-None-Match", "\"x\",\"a\"", Err(412), Ok(()), Ok(())),
-            // Thunderbird
+            // Thunderbird sends this form.
             ("If", "([\"a\"])", Ok(()), Err(412), Err(412)),
             ("If", "(<urn:uuid:1> [\"a\"])", Err(412), Err(412), Err(412)),
             ("If", "(<urn:uuid:1>) ([W/\"a\"])", Ok(()), Err(412), Err(412)),

@@ -1,4 +1,4 @@
-//! What a client wants to have of each object: `calendar-data` and `address-data`.
+//! Parses `calendar-data` and `address-data`, which specify what a report returns of each object.
 
 use posthouse_groupware::{Selection, filter::Span};
 
@@ -7,35 +7,35 @@ use super::filter;
 use super::name::{CALDAV, CARDDAV, cal, card};
 use super::xml::Element;
 
-/// How events and tasks are handed out; by default as they are stored.
+/// The options for returning events and tasks. By default, they are returned as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CalendarData {
-    /// Which dates of a series.
     pub dates: Dates,
-    /// Only the busy times in here, of a VFREEBUSY.
+    /// The range to which the periods of a VFREEBUSY are limited (`limit-freebusy-set`).
     pub busy: Option<Span>,
-    /// Which parts; `None`: all.
+    /// The parts to return. `None` selects the whole object.
     pub selection: Option<Selection>,
 }
 
-/// Which dates of a series are handed out.
+/// The form in which a recurring object is returned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dates {
-    /// The series, as it is stored.
+    /// The object is returned as stored.
     #[default]
     All,
-    /// Each date in here as an event of its own, in UTC.
+    /// Each instance in the range is returned as a separate component, in UTC (`expand`).
     Expanded(Span),
-    /// The series, with exceptions only if they touch this.
+    /// Only the overrides that affect the range are returned with the master component
+    /// (`limit-recurrence-set`).
     Limited(Span),
 }
 
-/// How cards are handed out; by default as they are stored.
+/// The options for returning cards. By default, they are returned as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CardData {
-    /// Version of vCard: 3 or 4.
+    /// The vCard version: 3 or 4.
     pub version: Option<u8>,
-    /// Properties, each with whether its value is left out; `None`: all.
+    /// The property names, each with its `novalue` flag. `None` selects all properties.
     pub properties: Option<Vec<(String, bool)>>,
 }
 
@@ -60,11 +60,11 @@ impl CalendarData {
     }
 }
 
-/// Parts of a component that are wanted.
+/// Parses a `CALDAV:comp` element.
 fn selection(component: &Element) -> Result<Selection, Refused> {
     let of = |name| component.children().filter(move |child| child.name == (CALDAV, name));
     let has = |name| of(name).next().is_some();
-    // `<comp name="VTIMEZONE"/>` means all of it
+    // An empty element, such as `<comp name="VTIMEZONE"/>`, selects the whole component.
     let whole = component.children().next().is_none();
     Ok(Selection {
         name: filter::name(component)?,
@@ -105,7 +105,8 @@ fn property(property: &Element) -> Result<(String, bool), Refused> {
     Ok((filter::name(property)?, property.attribute("novalue") == Some("yes")))
 }
 
-/// A time with both ends: an endless series cannot be expanded.
+/// Parses a time range that must have both bounds, because an unbounded recurrence set cannot be
+/// expanded.
 fn closed(range: &Element) -> Result<Span, Refused> {
     let span = filter::span(range)?;
     match span.from > i64::MIN && span.to < i64::MAX {

@@ -1,32 +1,32 @@
-//! Why a request is refused, and the body that says so.
+//! Request errors and their response bodies.
 
 use super::name::{DAV, Known, dav};
 use super::writer::Writer;
 
-/// A condition that does not hold. Clients decide by its name what to do next.
+/// A failed precondition or postcondition. Clients decide by its name how to proceed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// Its name says all.
+    /// A condition without further details.
     Named(Known),
-    /// It is about these resources, such as the one that has the UID already.
+    /// A condition that refers to resources, such as the one that already has a UID.
     At(Known, Vec<String>),
-    /// Privileges that are missing, each with the resource.
+    /// The missing privileges, each with its resource.
     NeedPrivileges(Vec<(String, Known)>),
 }
 
-/// A request that cannot be served.
+/// The reason why a request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// Nobody can understand it; the reason is in the text.
+    /// The request is malformed, for the given reason.
     Malformed(&'static str),
-    /// It is larger than requests are.
+    /// The request exceeds a size limit.
     TooLarge(&'static str),
-    /// It is understood, but a condition does not hold.
+    /// The request is well-formed, but a condition has failed.
     Condition(Condition),
 }
 
 impl Refused {
-    /// The number that answers it.
+    /// Returns the HTTP status code.
     pub fn status(&self) -> u16 {
         match self {
             Self::Malformed(_) => 400,
@@ -35,7 +35,7 @@ impl Refused {
         }
     }
 
-    /// Type and text of the answer.
+    /// Returns the content type and body of the response.
     pub fn body(&self) -> (&'static str, Vec<u8>) {
         match self {
             Self::Malformed(reason) | Self::TooLarge(reason) => {
@@ -53,7 +53,7 @@ impl From<Known> for Refused {
 }
 
 impl Condition {
-    /// The whole body of an answer: a `DAV:error` with the condition in it.
+    /// Returns a response body: a `DAV:error` element that contains the condition.
     pub fn body(&self) -> Vec<u8> {
         let mut writer = Writer::new((DAV, "error"));
         self.write(&mut writer);

@@ -1,4 +1,4 @@
-//! Filters of `calendar-query` and `addressbook-query` as values (RFC 4791 §9.7, RFC 6352 §10.5).
+//! Parses the filters of `calendar-query` and `addressbook-query` (RFC 4791 §9.7, RFC 6352 §10.5).
 
 use posthouse_groupware::filter::{
     CardFilter, ComponentFilter, MatchType, ParameterFilter, PropertyFilter, Span, TextMatch,
@@ -9,10 +9,10 @@ use super::error::Refused;
 use super::name::{CALDAV, Known, cal, card};
 use super::xml::Element;
 
-/// Most elements of a filter: each is compared with each object.
+/// The maximum number of elements in a filter. Each one is evaluated against every object.
 const MAX_CONDITIONS: usize = 500;
 
-/// What `CALDAV:filter` asks for.
+/// Parses `CALDAV:filter`.
 pub(super) fn calendar(filter: &Element) -> Result<ComponentFilter, Refused> {
     bounded(filter, cal::SUPPORTED_FILTER.into())?;
     let mut inside = filter.children();
@@ -20,11 +20,11 @@ pub(super) fn calendar(filter: &Element) -> Result<ComponentFilter, Refused> {
         (Some(one), None) if one.name == (CALDAV, "comp-filter") => component(one)?,
         _ => return Err(cal::VALID_FILTER.into()),
     };
-    // anything else would find nothing, and the client would think that nothing is there
+    // Any other root would match nothing, and the client would conclude that the calendar is empty.
     if found.name == "VCALENDAR" { Ok(found) } else { Err(cal::VALID_FILTER.into()) }
 }
 
-/// What `CARDDAV:filter` asks for.
+/// Parses `CARDDAV:filter`.
 pub(super) fn cards(filter: &Element) -> Result<CardFilter, Refused> {
     bounded(filter, card::SUPPORTED_FILTER.into())?;
     let mut found = CardFilter { all: all(filter)?, ..CardFilter::default() };
@@ -37,7 +37,7 @@ pub(super) fn cards(filter: &Element) -> Result<CardFilter, Refused> {
     Ok(found)
 }
 
-/// `time-range`, which may be open at one end.
+/// Parses a `time-range`, which may be unbounded at one end.
 pub(super) fn span(range: &Element) -> Result<Span, Refused> {
     let bound = |name, open| match range.attribute(name) {
         Some(text) => moment(text).ok_or(cal::VALID_FILTER.into()),
@@ -51,7 +51,7 @@ pub(super) fn span(range: &Element) -> Result<Span, Refused> {
     }
 }
 
-/// A text to look for; `text-match`, and `match` when principals are looked for.
+/// Parses a `text-match`, or the `match` element of a principal search.
 pub(super) fn text_match(text: &Element) -> Result<TextMatch, Refused> {
     let exact = match text.attribute("collation") {
         None | Some("default" | "i;ascii-casemap" | "i;unicode-casemap") => false,
@@ -71,7 +71,8 @@ pub(super) fn text_match(text: &Element) -> Result<TextMatch, Refused> {
     Ok(TextMatch { text: text.text().into_owned(), how, exact, negate })
 }
 
-/// `20260131T120000Z`, nothing else: a client that means another time would get wrong events.
+/// Parses a time such as `20260131T120000Z`. Other forms are rejected, because a misinterpreted
+/// time would return the wrong events.
 pub fn moment(text: &str) -> Option<i64> {
     let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
@@ -81,7 +82,7 @@ pub fn moment(text: &str) -> Option<i64> {
     let two = |part: &str, at: usize| part.get(at..at + 2)?.parse::<u8>().ok();
     let month = Month::try_from(two(date, 4)?).ok()?;
     let date = Date::from_calendar_date(date.get(..4)?.parse().ok()?, month, two(date, 6)?).ok()?;
-    // a leap second is as good as the one before it
+    // A leap second is treated as the preceding second.
     let second = two(time, 4)?;
     let second = if second == 60 { 59 } else { second };
     let moment = date.with_hms(two(time, 0)?, two(time, 2)?, second).ok()?;
@@ -102,7 +103,8 @@ fn component(filter: &Element) -> Result<ComponentFilter, Refused> {
     Ok(found)
 }
 
-/// Calendars and cards have the same, but for `test` and how many texts there are.
+/// Parses a `prop-filter`. CalDAV and CardDAV differ only in the `test` attribute and the number of
+/// text matches.
 fn property(filter: &Element) -> Result<PropertyFilter, Refused> {
     let calendar = filter.name == (CALDAV, "prop-filter");
     let mut found = PropertyFilter {
@@ -138,12 +140,13 @@ fn unsupported(filter: &Element) -> Refused {
     either(filter, cal::SUPPORTED_FILTER, card::SUPPORTED_FILTER)
 }
 
-/// Calendars and cards have conditions of the same names.
+/// Selects the CalDAV or the CardDAV form of a condition by the namespace of `element`.
 fn either(of: &Element, calendar: Known, card: Known) -> Refused {
     if of.name.parts().0 == CALDAV { calendar.into() } else { card.into() }
 }
 
-/// Names of components, properties and parameters are the same in any case.
+/// Returns the `name` attribute in upper case. Component, property and parameter names are
+/// case-insensitive.
 pub(super) fn name(element: &Element) -> Result<String, Refused> {
     match element.attribute("name") {
         Some(name) if !name.is_empty() => Ok(name.to_ascii_uppercase()),
@@ -151,7 +154,7 @@ pub(super) fn name(element: &Element) -> Result<String, Refused> {
     }
 }
 
-/// `test`: whether all conditions have to hold, or one.
+/// Returns whether the `test` attribute is `allof` rather than `anyof`.
 fn all(filter: &Element) -> Result<bool, Refused> {
     match filter.attribute("test") {
         None | Some("anyof") => Ok(false),

@@ -1,14 +1,14 @@
-//! Answers with many resources (RFC 4918 §13), written as they come.
+//! Writes multi-status responses (RFC 4918 §13) incrementally.
 
 use super::error::Condition;
 use super::name::{CALDAV, DAV, Known, Parts};
 use super::value::Value;
 use super::writer::Writer;
 
-/// A property with its value, or the status that says why there is none.
+/// A property name with its value, or with the status code that explains why it has none.
 pub type Answer<'a> = (Parts<'a>, Result<Value<'a>, u16>);
 
-/// The body of a 207.
+/// The body of a 207 Multi-Status response.
 #[derive(Debug)]
 pub struct Multistatus {
     writer: Writer,
@@ -16,12 +16,13 @@ pub struct Multistatus {
 }
 
 impl Multistatus {
-    /// Begins one. If `minimal`, properties that are not there are left out ([`super::Headers::minimal`]).
+    /// Starts a response. If `minimal` is set, missing properties are omitted
+    /// ([`super::DavHeaders::minimal`]).
     pub fn new(minimal: bool) -> Self {
         Self { writer: Writer::new((DAV, "multistatus")), minimal }
     }
 
-    /// A resource with its properties.
+    /// Adds a resource with its properties.
     pub fn properties(&mut self, href: &str, answers: &[Answer<'_>]) {
         let minimal = self.minimal;
         self.writer.inside((DAV, "response"), &[], |writer| {
@@ -30,7 +31,8 @@ impl Multistatus {
         });
     }
 
-    /// A resource without properties: 404 if it is gone; 507 for the collection if the list is cut.
+    /// Adds a resource with only a status: 404 for a removed resource, or 507 for the collection if
+    /// the result is truncated.
     pub fn status(&mut self, href: &str, status: u16, condition: Option<&Condition>) {
         self.writer.inside((DAV, "response"), &[], |writer| {
             writer.text((DAV, "href"), href);
@@ -41,33 +43,33 @@ impl Multistatus {
         });
     }
 
-    /// State that this list leads to; after all resources.
+    /// Adds the new sync token, which must follow all resources.
     pub fn token(&mut self, token: &str) {
         self.writer.text((DAV, "sync-token"), token);
     }
 
-    /// What is written so far, to send it before the rest is known.
+    /// Takes the output so far, so that it can be sent before the response is complete.
     pub fn take(&mut self) -> Vec<u8> {
         self.writer.take()
     }
 
-    /// Bytes that wait to be taken.
+    /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
         self.writer.len()
     }
 
-    /// Whether everything is taken.
     pub fn is_empty(&self) -> bool {
         self.writer.is_empty()
     }
 
-    /// The body, or what [`Multistatus::take`] left of it.
+    /// Returns the body, or the part of it that [`Multistatus::take`] has not returned.
     pub fn finish(self) -> Vec<u8> {
         self.writer.finish()
     }
 }
 
-/// Answers to a request for free and busy times (RFC 6638 §5): for each recipient its status, such as `2.0;Success`, and a VFREEBUSY.
+/// Builds the response to a free/busy request (RFC 6638 §5). Each recipient has a status, such as
+/// `2.0;Success`, and may have a VFREEBUSY.
 pub fn schedule_response<'a>(
     recipients: impl IntoIterator<Item = (&'a str, &'a str, Option<&'a str>)>,
 ) -> Vec<u8> {
@@ -86,7 +88,8 @@ pub fn schedule_response<'a>(
     writer.finish()
 }
 
-/// Answers `principal-search-property-set`: properties to look into, each with words for people.
+/// Builds the response to `principal-search-property-set`: the searchable properties, each with a
+/// description.
 pub fn search_properties(properties: &[(Known, &str)]) -> Vec<u8> {
     let mut writer = Writer::new((DAV, "principal-search-property-set"));
     for (name, description) in properties {
@@ -98,7 +101,8 @@ pub fn search_properties(properties: &[(Known, &str)]) -> Vec<u8> {
     writer.finish()
 }
 
-/// Properties by status, those with values first. There is always one list: a resource without any is not valid.
+/// Writes the properties grouped by status, those with values first. At least one `propstat` is
+/// written, because a response without one is invalid.
 pub(super) fn propstats(writer: &mut Writer, answers: &[Answer<'_>], minimal: bool) {
     let status = |answer: &Answer<'_>| answer.1.as_ref().map_or_else(|status| *status, |_| 200);
     let mut all: Vec<u16> = answers.iter().map(status).collect();
@@ -143,7 +147,7 @@ mod tests {
     use super::super::{Access, Ace, Sharee, http_date};
     use super::*;
 
-    /// Of each list: its status, and its properties.
+    /// Returns the status and the properties of each `propstat`.
     fn lists(response: &Element) -> Vec<(String, Vec<Element>)> {
         let lists = response.children().filter(|one| one.name == (DAV, "propstat"));
         lists

@@ -1,29 +1,27 @@
-//! Names of properties, reports, privileges and conditions.
+//! The XML names of properties, reports, privileges and conditions.
 //!
-//! The known ones are constants that a `match` on [`Name::parts`] can use.
+//! Known names are constants, which can be used in a `match` on [`XmlName::parts`].
 
 use std::borrow::Cow;
 use std::fmt;
 
-/// WebDAV and its extensions.
+/// The namespace of WebDAV and its extensions.
 pub const DAV: &str = "DAV:";
-/// CalDAV.
 pub const CALDAV: &str = "urn:ietf:params:xml:ns:caldav";
-/// CardDAV.
 pub const CARDDAV: &str = "urn:ietf:params:xml:ns:carddav";
-/// What Apple's server began: `getctag`, sharing, delegates.
+/// The namespace of Apple's CalendarServer extensions: `getctag`, sharing and delegates.
 pub const CS: &str = "http://calendarserver.org/ns/";
-/// Colour and order of calendars.
+/// The namespace of Apple's calendar colour and order properties.
 pub const APPLE: &str = "http://apple.com/ns/ical/";
-/// `xml:lang`.
+/// The namespace of `xml:lang`.
 pub(super) const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
-/// Namespace and local name.
+/// A borrowed namespace and local name.
 pub type Parts<'a> = (&'a str, &'a str);
-/// A name that is known here.
+/// A name that is known at compile time.
 pub type Known = Parts<'static>;
 
-/// Any name, known or not.
+/// An owned XML name, known or not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name {
     space: Cow<'static, str>,
@@ -31,7 +29,7 @@ pub struct Name {
 }
 
 impl Name {
-    /// `space` is empty for a name without namespace.
+    /// Creates a name. `namespace` is empty for a name without a namespace.
     pub fn new(space: &str, local: &str) -> Self {
         let known =
             [DAV, CALDAV, CARDDAV, CS, APPLE, XML, ""].into_iter().find(|one| *one == space);
@@ -39,20 +37,20 @@ impl Name {
         Self { space, local: local.into() }
     }
 
-    /// Namespace and local name, to compare with the constants.
+    /// Returns the namespace and local name, for comparison with the constants.
     pub fn parts(&self) -> Parts<'_> {
         (&self.space, &self.local)
     }
 
-    /// Reads what [`fmt::Display`] wrote.
+    /// Parses the output of [`fmt::Display`].
     pub fn read(text: &str) -> Option<Self> {
-        // a namespace may have a brace in it, a local name has none
+        // A namespace can contain a brace, but a local name cannot.
         let (space, local) = text.strip_prefix('{')?.rsplit_once('}')?;
         super::xml::is_name(local).then(|| Self::new(space, local))
     }
 }
 
-/// `{DAV:}displayname`: one text, to store a name by.
+/// Formats the name as `{DAV:}displayname`, which is its key in the store.
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{{{}}}{}", self.space, self.local)
@@ -80,10 +78,10 @@ macro_rules! names {
     };
 }
 
-/// Names of WebDAV.
+/// WebDAV names.
 pub mod dav {
     names! { DAV:
-        // properties
+        // Properties.
         ACL "acl"
         ADD_MEMBER "add-member"
         CREATION_DATE "creationdate"
@@ -107,10 +105,10 @@ pub mod dav {
         SUPPORTED_PRIVILEGE_SET "supported-privilege-set"
         SUPPORTED_REPORT_SET "supported-report-set"
         SYNC_TOKEN "sync-token"
-        // kinds of resources
+        // Resource types.
         COLLECTION "collection"
         PRINCIPAL "principal"
-        // privileges
+        // Privileges.
         ALL "all"
         BIND "bind"
         READ "read"
@@ -121,14 +119,14 @@ pub mod dav {
         WRITE_ACL "write-acl"
         WRITE_CONTENT "write-content"
         WRITE_PROPERTIES "write-properties"
-        // reports
+        // Reports.
         ACL_PRINCIPAL_PROP_SET "acl-principal-prop-set"
         EXPAND_PROPERTY "expand-property"
         PRINCIPAL_MATCH "principal-match"
         PRINCIPAL_PROPERTY_SEARCH "principal-property-search"
         PRINCIPAL_SEARCH_PROPERTY_SET "principal-search-property-set"
         SYNC_COLLECTION "sync-collection"
-        // conditions
+        // Preconditions and postconditions.
         CANNOT_MODIFY_PROTECTED_PROPERTY "cannot-modify-protected-property"
         NEED_PRIVILEGES "need-privileges"
         NUMBER_OF_MATCHES_WITHIN_LIMITS "number-of-matches-within-limits"
@@ -141,10 +139,10 @@ pub mod dav {
     }
 }
 
-/// Names of CalDAV.
+/// CalDAV names.
 pub mod cal {
     names! { CALDAV:
-        // properties
+        // Properties.
         CALENDAR_DATA "calendar-data"
         CALENDAR_DESCRIPTION "calendar-description"
         CALENDAR_FREE_BUSY_SET "calendar-free-busy-set"
@@ -169,13 +167,13 @@ pub mod cal {
         SUPPORTED_CALENDAR_COMPONENT_SETS "supported-calendar-component-sets"
         SUPPORTED_CALENDAR_DATA "supported-calendar-data"
         SUPPORTED_COLLATION_SET "supported-collation-set"
-        // kinds of resources, and what a calendar counts as
+        // Resource types and transparency values.
         CALENDAR "calendar"
         OPAQUE "opaque"
         SCHEDULE_INBOX "schedule-inbox"
         SCHEDULE_OUTBOX "schedule-outbox"
         TRANSPARENT "transparent"
-        // privileges
+        // Privileges.
         READ_FREE_BUSY "read-free-busy"
         SCHEDULE_DELIVER "schedule-deliver"
         SCHEDULE_DELIVER_INVITE "schedule-deliver-invite"
@@ -185,11 +183,11 @@ pub mod cal {
         SCHEDULE_SEND_FREEBUSY "schedule-send-freebusy"
         SCHEDULE_SEND_INVITE "schedule-send-invite"
         SCHEDULE_SEND_REPLY "schedule-send-reply"
-        // reports
+        // Reports.
         CALENDAR_MULTIGET "calendar-multiget"
         CALENDAR_QUERY "calendar-query"
         FREE_BUSY_QUERY "free-busy-query"
-        // conditions
+        // Preconditions and postconditions.
         CALENDAR_COLLECTION_LOCATION_OK "calendar-collection-location-ok"
         DEFAULT_CALENDAR_NEEDED "default-calendar-needed"
         NO_UID_CONFLICT "no-uid-conflict"
@@ -206,10 +204,10 @@ pub mod cal {
     }
 }
 
-/// Names of CardDAV.
+/// CardDAV names.
 pub mod card {
     names! { CARDDAV:
-        // properties
+        // Properties.
         ADDRESS_DATA "address-data"
         ADDRESSBOOK_DESCRIPTION "addressbook-description"
         ADDRESSBOOK_HOME_SET "addressbook-home-set"
@@ -217,12 +215,12 @@ pub mod card {
         PRINCIPAL_ADDRESS "principal-address"
         SUPPORTED_ADDRESS_DATA "supported-address-data"
         SUPPORTED_COLLATION_SET "supported-collation-set"
-        // kind of resource
+        // Resource type.
         ADDRESSBOOK "addressbook"
-        // reports
+        // Reports.
         ADDRESSBOOK_MULTIGET "addressbook-multiget"
         ADDRESSBOOK_QUERY "addressbook-query"
-        // conditions
+        // Preconditions and postconditions.
         ADDRESSBOOK_COLLECTION_LOCATION_OK "addressbook-collection-location-ok"
         NO_UID_CONFLICT "no-uid-conflict"
         SUPPORTED_COLLATION "supported-collation"
@@ -231,7 +229,7 @@ pub mod card {
     }
 }
 
-/// Names of Apple's server.
+/// Names of Apple's CalendarServer extensions.
 pub mod cs {
     names! { CS:
         ALLOWED_SHARING_MODES "allowed-sharing-modes"
@@ -257,7 +255,7 @@ pub mod cs {
     }
 }
 
-/// Names of Apple's calendar program.
+/// Names that Apple Calendar defines.
 pub mod apple {
     names! { APPLE:
         CALENDAR_COLOR "calendar-color"

@@ -1,17 +1,18 @@
-//! Addresses below `/dav/`. Decoded once when they come, compared as values, encoded once when they go.
+//! Paths below `/dav/`. A path is decoded once on input, compared as a value, and encoded once on
+//! output.
 
 use std::fmt;
 
 use uuid::Uuid;
 
-/// Longest name, in bytes of UTF-8.
+/// The maximum length of a path segment, in bytes of UTF-8.
 const MAX_NAME: usize = 255;
-/// Part of a calendar home that gets invitations; no calendar has it as its slug.
+/// The slug of the scheduling inbox in a calendar home. No calendar can use it.
 pub const INBOX: &str = "inbox";
-/// Part of a calendar home that free and busy times are asked at; no calendar has it as its slug.
+/// The slug of the scheduling outbox, which receives free/busy requests. No calendar can use it.
 pub const OUTBOX: &str = "outbox";
 
-/// What an address means.
+/// The resource that a path identifies.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Path {
     /// `/dav/`
@@ -34,16 +35,14 @@ pub enum Path {
     Object(Home, String, String),
 }
 
-/// What somebody has of one kind.
+/// A user's calendar home or address book home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Home {
-    /// The kind.
     pub shelf: Shelf,
-    /// Whose it is.
     pub owner: Uuid,
 }
 
-/// Calendars or address books.
+/// The kind of collections that a home contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Shelf {
     /// `/dav/cal/`
@@ -52,17 +51,18 @@ pub enum Shelf {
     Cards,
 }
 
-/// An address that means nothing here.
+/// The reason why a path identifies no resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadPath {
-    /// There is no such place: 404.
+    /// The path is outside the URL layout (404).
     Elsewhere,
-    /// Nothing can have such a name (`..`, control characters, more than 255 bytes): 400.
+    /// A segment is not a valid name, such as `..`, or has control characters or more than 255
+    /// bytes (400).
     Name,
 }
 
 impl Path {
-    /// In whose home it lies.
+    /// Returns the owner of the home that contains the resource.
     pub fn owner(&self) -> Option<Uuid> {
         match self {
             Self::Root | Self::Principals | Self::Principal(_) => None,
@@ -73,7 +73,8 @@ impl Path {
         }
     }
 
-    /// Reads the path of a request, or an address in a body or in `Destination`, which may be a whole URL.
+    /// Parses a request path, or an href from a body or from `Destination`, which may be an
+    /// absolute URL.
     pub fn parse(href: &str) -> Result<Self, BadPath> {
         let path = split(href).map_or(href, |(_, path)| path);
         let path = path.split(['?', '#']).next().unwrap_or_default();
@@ -85,7 +86,8 @@ impl Path {
         }
         let Some(area) = next()? else { return Ok(Self::Root) };
         let owner = match next()? {
-            // other spellings of the same number would be other addresses to a client
+            // Only the hyphenated form is accepted, because clients would treat other forms of the
+            // same UUID as different URLs.
             Some(owner) if owner.len() == 36 => {
                 Some(Uuid::try_parse(&owner).map_err(|_| BadPath::Elsewhere)?)
             }
@@ -120,13 +122,13 @@ impl Path {
         })
     }
 
-    /// Host and port of a whole URL. `Destination` may name another server.
+    /// Returns the host and port of an absolute URL. `Destination` can name another server.
     pub fn host(href: &str) -> Option<&str> {
         split(href).map(|(host, _)| host)
     }
 }
 
-/// Encoded, with a slash at the end of what holds others.
+/// Formats the percent-encoded path, with a trailing slash for collections.
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let home = |owner: &Uuid| Home { shelf: Shelf::Calendars, owner: *owner };
@@ -156,17 +158,18 @@ impl fmt::Display for Home {
     }
 }
 
-/// Host and path of a whole URL.
+/// Splits an absolute URL into host and path.
 fn split(href: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = href.split_once("://")?;
-    // a name may have `://` in it too
+    // A path can contain `://` too.
     if scheme.contains('/') {
         return None;
     }
     Some(rest.split_at(rest.find('/').unwrap_or(rest.len())))
 }
 
-/// A part of a path, decoded once. A `%` that begins nothing stands for itself, as browsers have it.
+/// Percent-decodes a path segment once. As in browsers, a `%` that starts no escape is taken
+/// literally.
 fn decode(part: &str) -> Result<String, BadPath> {
     let digit = |byte: Option<&u8>| byte.and_then(|byte| (*byte as char).to_digit(16));
     let (bytes, mut at) = (part.as_bytes(), 0);
@@ -192,7 +195,8 @@ fn decode(part: &str) -> Result<String, BadPath> {
     }
 }
 
-/// A part of a path as it is written: everything but what no client ever changes.
+/// Formats a path segment, percent-encoding all but the unreserved characters, which no client
+/// alters.
 struct Encoded<'a>(&'a str);
 
 impl fmt::Display for Encoded<'_> {

@@ -1,25 +1,26 @@
-//! PROPFIND: which properties are asked for (RFC 4918 §9.1).
+//! Parses PROPFIND requests (RFC 4918 §9.1).
 
 use super::error::Refused;
 use super::name::{DAV, Name};
 use super::xml::Element;
 
-/// Most properties in one request: each is looked up for each resource. Apple asks for about 50.
+/// The maximum number of properties in one request. Each one is looked up for every resource. Apple
+/// clients request about 50.
 const MAX_PROPERTIES: usize = 250;
 
-/// Properties that are asked for.
+/// The properties that a request selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Propfind {
-    /// These.
+    /// `prop`: the listed properties.
     Properties(Vec<Name>),
-    /// The usual ones, and these.
+    /// `allprop`: the default properties, and those listed in `include`.
     All(Vec<Name>),
-    /// Names of all that there are, without values.
+    /// `propname`: the names of all properties, without values.
     Names,
 }
 
 impl Propfind {
-    /// Reads a body; an empty one asks for all.
+    /// Parses a request body. An empty body means `allprop`.
     pub fn parse(body: &[u8]) -> Result<Self, Refused> {
         if body.trim_ascii().is_empty() {
             return Ok(Self::All(Vec::new()));
@@ -31,7 +32,7 @@ impl Propfind {
         }
     }
 
-    /// Reports have the same in them.
+    /// Parses the property selection within `root`. Reports use the same elements.
     pub(super) fn find(root: &Element) -> Result<Option<Self>, Refused> {
         if let Some(properties) = root.child((DAV, "prop")) {
             return Ok(Some(Self::Properties(names(properties)?)));
@@ -44,7 +45,7 @@ impl Propfind {
     }
 }
 
-/// Names of the elements in here, each once.
+/// Returns the distinct names of the child elements.
 pub(super) fn names(of: &Element) -> Result<Vec<Name>, Refused> {
     let mut names = Vec::new();
     for child in of.children() {

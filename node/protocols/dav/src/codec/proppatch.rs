@@ -1,47 +1,44 @@
-//! PROPPATCH, MKCOL and MKCALENDAR: properties that a client sets (RFC 4918 §9.2, RFC 5689, RFC 4791 §5.3.1).
+//! Parses PROPPATCH, MKCOL and MKCALENDAR requests (RFC 4918 §9.2, RFC 5689, RFC 4791 §5.3.1).
 
 use super::error::Refused;
 use super::filter;
 use super::name::{CALDAV, DAV, Name, XML, cal, card, dav};
 use super::xml::Element;
 
-/// Changes of properties, in their order: all of them or none.
+/// The property changes of a request, in order. They are applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proppatch(pub Vec<Change>);
 
-/// A change of a property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The whole element, with its language. [`Element::to_xml`] makes a text of it to be stored.
+    /// Sets a property to the whole element, including its language. [`Element::to_xml`] serialises
+    /// it for storage.
     Set(Element),
-    /// It goes.
     Remove(Name),
 }
 
-/// A collection to be made.
+/// A request to create a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mkcol {
-    /// What it will be.
     pub making: Making,
-    /// What a calendar is for (`VEVENT`, `VTODO` ...); empty if the client does not say.
+    /// The supported component types of a calendar, such as `VEVENT` or `VTODO`. The list is empty
+    /// if the client specifies none.
     pub components: Vec<String>,
-    /// The other properties.
+    /// The remaining properties.
     pub properties: Vec<Element>,
 }
 
-/// What kind of collection is made.
+/// The type of collection to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Making {
-    /// Neither of the others.
+    /// A collection that is neither a calendar nor an address book.
     Folder,
-    /// A calendar, or a list of tasks.
+    /// A calendar or a task list.
     Calendar,
-    /// An address book.
     AddressBook,
 }
 
 impl Proppatch {
-    /// Reads a body.
     pub fn parse(body: &[u8]) -> Result<Self, Refused> {
         let root = Element::read(body)?;
         if root.name != (DAV, "propertyupdate") {
@@ -64,7 +61,7 @@ impl Proppatch {
 }
 
 impl Mkcol {
-    /// Reads the body of MKCOL, or of MKCALENDAR if `calendar`. It may be empty.
+    /// Parses the body of MKCOL, or of MKCALENDAR if `calendar` is set. The body may be empty.
     pub fn parse(body: &[u8], calendar: bool) -> Result<Self, Refused> {
         let making = if calendar { Making::Calendar } else { Making::Folder };
         let mut found = Self { making, components: Vec::new(), properties: Vec::new() };
@@ -104,7 +101,7 @@ fn making_of(kind: &Element) -> Result<Making, Refused> {
     Ok(making)
 }
 
-/// Properties of a `set` or `remove`, each with the language that is said further out.
+/// Returns the properties of a `set` or `remove` instruction, each with its inherited `xml:lang`.
 fn properties<'a>(root: &'a Element, step: &'a Element) -> impl Iterator<Item = Element> + 'a {
     let language =
         |of: &Element| of.attributes.iter().find(|(name, _)| *name == (XML, "lang")).cloned();
@@ -129,7 +126,7 @@ mod tests {
 
     #[test]
     fn changes_keep_their_order_and_language() {
-        // Apple Calendar, with more than it sends
+        // This body extends what Apple Calendar sends.
         let body = r##"<?xml version="1.0" encoding="UTF-8"?>
 <A:propertyupdate xmlns:A="DAV:" xml:lang="de">
   <A:set><A:prop>

@@ -1,4 +1,4 @@
-//! REPORT: what clients look for (RFC 3253 §3.6, 3744 §9, 4791 §7, 6352 §8, 6578).
+//! Parses REPORT requests (RFC 3253 §3.6, RFC 3744 §9, RFC 4791 §7, RFC 6352 §8, RFC 6578).
 
 use posthouse_groupware::filter::{CardFilter, ComponentFilter, Span, TextMatch};
 
@@ -9,123 +9,113 @@ use super::name::{CALDAV, CARDDAV, DAV, Name, cal, card, dav};
 use super::propfind::{Propfind, names};
 use super::xml::Element;
 
-/// Most entries of `expand-property` and of searches for principals.
+/// The maximum number of entries in `expand-property` and in a principal search.
 const MAX_ENTRIES: usize = 100;
 
-/// A report.
+/// A parsed REPORT request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// Events and tasks that a filter lets through.
+    /// Returns the events and tasks that match a filter.
     CalendarQuery {
-        /// What to tell of each.
         wanted: Wanted,
-        /// The filter, beginning with VCALENDAR.
+        /// The filter, whose root is VCALENDAR.
         filter: ComponentFilter,
-        /// Where dates without a zone take place.
+        /// The time zone for dates and floating times.
         zone: Option<Zone>,
     },
-    /// These events and tasks.
+    /// Returns the listed events and tasks.
     CalendarMultiget {
-        /// What to tell of each.
         wanted: Wanted,
-        /// Their addresses, as the client wrote them.
+        /// The hrefs as the client wrote them.
         hrefs: Vec<String>,
     },
-    /// Cards that a filter lets through.
+    /// Returns the cards that match a filter.
     CardQuery {
-        /// What to tell of each.
         wanted: Wanted,
-        /// The filter.
         filter: CardFilter,
-        /// Most answers.
+        /// The maximum number of results.
         limit: Option<u32>,
     },
-    /// These cards.
+    /// Returns the listed cards.
     CardMultiget {
-        /// What to tell of each.
         wanted: Wanted,
-        /// Their addresses, as the client wrote them.
+        /// The hrefs as the client wrote them.
         hrefs: Vec<String>,
     },
-    /// What has changed.
+    /// Returns the changes since a sync token.
     Sync {
-        /// What to tell of each.
         wanted: Wanted,
-        /// State that the client has; `None`: nothing yet.
+        /// The client's sync token, or `None` for an initial sync.
         token: Option<String>,
-        /// With everything in collections below, not only what is directly in this one.
+        /// Whether the report covers all descendants rather than only direct members.
         infinite: bool,
-        /// Most answers.
+        /// The maximum number of results.
         limit: Option<u32>,
     },
-    /// Busy times. One end may be open.
+    /// Returns the busy time in a range, which may be unbounded at one end.
     FreeBusy(Span),
-    /// Properties, and those of what they point to.
+    /// Returns properties, and the properties of the resources that they refer to.
     Expand(Vec<Expanded>),
-    /// People, groups and rooms by what their properties say.
+    /// Searches for users, groups and resources by property value.
     Principals {
-        /// What to tell of each.
         wanted: Wanted,
-        /// What their properties say.
         searches: Vec<Search>,
-        /// One of the searches is enough.
+        /// Whether one matching search is sufficient.
         any: bool,
-        /// All principals are meant, wherever the request went.
+        /// Whether all principals are searched, regardless of the request path.
         everywhere: bool,
     },
-    /// Which properties [`Report::Principals`] can look into.
+    /// Lists the properties that [`Report::PrincipalPropertySearch`] can search.
     SearchProperties,
-    /// What belongs to the one who asks.
+    /// Returns the resources that match the current user.
     Mine {
-        /// What to tell of each.
         wanted: Wanted,
-        /// Property that names them; `None`: principals that are this user, or have them as a member.
+        /// The property that must identify the user. `None` selects the principals that are the
+        /// user or have the user as a member.
         property: Option<Name>,
     },
-    /// Principals that the rights of this resource name.
+    /// Returns the principals that the resource's ACL names.
     AclPrincipals(Wanted),
 }
 
-/// What to tell of each resource.
+/// The properties and data that a report returns for each resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// Its properties. `calendar-data` and `address-data` are among them if they are asked for.
+    /// The properties, including `calendar-data` and `address-data` if requested.
     pub properties: Propfind,
-    /// How `calendar-data` is handed out.
+    /// The options of `calendar-data`.
     pub calendar: CalendarData,
-    /// How `address-data` is handed out.
+    /// The options of `address-data`.
     pub card: CardData,
 }
 
-/// A time zone.
+/// The time zone of a `calendar-query`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Zone {
-    /// A calendar with a VTIMEZONE.
+    /// An iCalendar object with a VTIMEZONE.
     Definition(String),
-    /// `Europe/Berlin`.
+    /// A zone name, such as `Europe/Berlin`.
     Id(String),
 }
 
-/// A property whose addresses are followed.
+/// A property in an `expand-property` report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expanded {
-    /// The property.
     pub name: Name,
-    /// What to tell of the resources that it names; empty: it is told as it is.
+    /// The properties to return for the referenced resources. If the list is empty, the property is
+    /// not expanded.
     pub inside: Vec<Self>,
 }
 
-/// Properties that must say something.
+/// A `property-search` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
-    /// Each of them has to.
+    /// The properties, all of which must match.
     pub properties: Vec<Name>,
-    /// What they have to say.
     pub text: TextMatch,
 }
 
 impl Report {
-    /// Reads a body.
     pub fn parse(body: &[u8]) -> Result<Self, Refused> {
         let root = &Element::read(body)?;
         let range = |root: &Element| match root.child((CALDAV, "time-range")) {
@@ -196,12 +186,13 @@ impl Report {
 }
 
 impl Wanted {
-    /// These properties, and objects as they are.
+    /// Requests `properties`, with object data returned as stored.
     pub fn of(properties: Propfind) -> Self {
         Self { properties, calendar: CalendarData::default(), card: CardData::default() }
     }
 
-    /// Python's caldav leaves the list of a search for people empty, and writes the names behind it.
+    /// Falls back to the siblings of an empty `prop` element. The Python `caldav` library puts the
+    /// property names of a principal search there.
     fn or_beside(self, root: &Element) -> Result<Self, Refused> {
         if self.properties != Propfind::Properties(Vec::new()) {
             return Ok(self);
@@ -212,7 +203,7 @@ impl Wanted {
         Ok(Self { properties: Propfind::Properties(beside), ..self })
     }
 
-    /// Without a list, a report tells that something is there.
+    /// Parses the requested properties. Without a property list, a report returns only the hrefs.
     fn find(root: &Element) -> Result<Self, Refused> {
         let data = |name| root.child((DAV, "prop")).and_then(|list| list.child(name));
         Ok(Self {
@@ -230,7 +221,8 @@ fn zone(root: &Element) -> Option<Zone> {
     text("timezone-id").map(Zone::Id).or_else(|| text("timezone").map(Zone::Definition))
 }
 
-/// `limit` with `nresults`. None at all would never end.
+/// Parses `limit` and its `nresults`. Zero is rejected because the client would never make
+/// progress.
 fn limit(root: &Element, space: &str) -> Result<Option<u32>, Refused> {
     let Some(limit) = root.child((space, "limit")) else { return Ok(None) };
     let number = limit.child((space, "nresults")).and_then(|one| one.text().trim().parse().ok());

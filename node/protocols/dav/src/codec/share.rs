@@ -1,56 +1,52 @@
-//! POST to a calendar or a home: sharing as Apple's programs do it.
+//! Parses the POST requests of Apple's calendar sharing extension, which are sent to a calendar or
+//! a home.
 
 use super::error::Refused;
 use super::name::CS;
 use super::xml::Element;
 
-/// What is posted.
+/// The body of a sharing request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Posted {
-    /// `CS:share`: who may see a calendar.
+    /// `CS:share`: changes who has access to a calendar.
     Share(Vec<Invite>),
-    /// `CS:invite-reply`: an answer to that.
+    /// `CS:invite-reply`: the response to a sharing invitation.
     Reply {
-        /// The calendar that is shared.
+        /// The href of the shared calendar.
         shared: String,
-        /// It is welcome.
         accepted: bool,
-        /// Id of the invitation.
+        /// The ID of the invitation.
         to: Option<String>,
-        /// Name that it shall have here.
+        /// The name that the sharee gives the calendar.
         summary: Option<String>,
     },
 }
 
-/// Somebody gets a right, or loses all.
+/// A change to one sharee's access.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Invite {
-    /// Gets it.
+    /// Grants access.
     Set {
-        /// `mailto:` or the address of a principal.
+        /// A `mailto:` URI or a principal URL.
         who: String,
-        /// What they are called.
+        /// The sharee's display name.
         name: Option<String>,
-        /// What the calendar is called for them.
+        /// The name of the calendar for the sharee.
         summary: Option<String>,
-        /// What they may do.
         access: Access,
     },
-    /// Loses all.
+    /// Revokes all access.
     Remove(String),
 }
 
-/// What somebody may do.
+/// The access level of a sharee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// Look.
     Read,
-    /// Change.
     Write,
 }
 
 impl Posted {
-    /// Reads a body.
     pub fn parse(body: &[u8]) -> Result<Self, Refused> {
         let root = Element::read(body)?;
         match root.name.parts() {

@@ -1,4 +1,4 @@
-//! Values of properties, and how they are written.
+//! Property values and their XML serialisation.
 
 use std::borrow::Cow;
 
@@ -9,60 +9,60 @@ use super::multistatus::{Answer, propstats};
 use super::name::{CALDAV, CS, DAV, Known, Parts, cal, dav};
 use super::writer::Writer;
 
-/// A value of a property.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value<'a> {
-    /// It is there, and there is nothing in it; also the answer to a change.
+    /// An empty element. A PROPPATCH response also uses this value.
     Empty,
-    /// Text.
     Text(Cow<'a, str>),
-    /// Addresses, encoded: `current-user-principal`, `calendar-home-set`, `owner` ...
+    /// Encoded hrefs, as in `current-user-principal`, `calendar-home-set` and `owner`.
     Hrefs(Vec<String>),
-    /// Names: `resourcetype`, `schedule-calendar-transp`, `allowed-sharing-modes`.
+    /// Empty elements, as in `resourcetype`, `schedule-calendar-transp` and
+    /// `allowed-sharing-modes`.
     Names(Vec<Known>),
-    /// `current-user-privilege-set`
+    /// The value of `current-user-privilege-set`.
     Privileges(Vec<Known>),
-    /// `supported-privilege-set`: all that there are here.
+    /// The value of `supported-privilege-set`: all privileges that this server supports.
     AllPrivileges,
-    /// `supported-report-set`
+    /// The value of `supported-report-set`.
     Reports(Vec<Known>),
-    /// `supported-calendar-component-set`
+    /// The value of `supported-calendar-component-set`.
     Components(Vec<Cow<'a, str>>),
-    /// Texts, each in an element: `email-address-set`, `supported-collation-set`.
+    /// Strings, each in its own element, as in `email-address-set` and `supported-collation-set`.
     Texts(Known, Vec<String>),
-    /// Types with their versions, each in an element: `supported-calendar-data`, `supported-address-data`.
+    /// Media types with versions, each in its own element, as in `supported-calendar-data` and
+    /// `supported-address-data`.
     Formats(Known, &'static [(&'static str, &'static str)]),
-    /// `acl`
+    /// The value of `acl`.
     Acl(Vec<Ace>),
-    /// `CS:invite`: who shares the calendar, the owner first.
+    /// The value of `CS:invite`: the owner, followed by the sharees.
     Sharees(Vec<Sharee>),
     /// Resources with their properties, for `expand-property`.
     Resources(Vec<(String, Vec<Answer<'a>>)>),
-    /// The whole property as [`super::Element::to_xml`] made it.
+    /// The whole property element, as serialised by [`super::Element::to_xml`].
     Raw(Cow<'a, str>),
 }
 
-/// Rights of somebody.
+/// An access control entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ace {
-    /// Address of the principal.
+    /// The URL of the principal.
     pub who: String,
-    /// What they may do.
+    /// The granted privileges.
     pub privileges: Vec<Known>,
-    /// Nobody can take it away.
+    /// Whether the entry cannot be removed.
     pub protected: bool,
 }
 
-/// Somebody who sees a shared calendar.
+/// A user who has access to a shared calendar.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sharee {
-    /// `mailto:` or the address of a principal.
+    /// A `mailto:` URI or a principal URL.
     pub who: String,
-    /// What they are called.
+    /// The display name.
     pub name: String,
-    /// What they may do; `None`: it is theirs.
+    /// The access level, or `None` for the owner.
     pub access: Option<super::Access>,
-    /// Whether they take it; `None`: no answer yet.
+    /// Whether the sharee has accepted, or `None` if there is no response yet.
     pub accepted: Option<bool>,
 }
 
@@ -128,7 +128,7 @@ impl Value<'_> {
     }
 }
 
-/// `Thu, 01 Jan 2026 00:00:00 GMT`, for `getlastmodified` and headers.
+/// Formats a time as `Thu, 01 Jan 2026 00:00:00 GMT`, for `getlastmodified` and HTTP headers.
 pub fn http_date(seconds: i64) -> String {
     let format = format_description!(
         "[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
@@ -173,7 +173,7 @@ fn sharee(writer: &mut Writer, one: &Sharee) {
     });
 }
 
-/// A privilege, what it means, and those in it.
+/// A privilege, its description, and the privileges that it aggregates.
 struct Privilege(Known, &'static str, &'static [Self]);
 
 const PRIVILEGES: Privilege = Privilege(

@@ -1,12 +1,12 @@
-//! Writes XML. Text is always escaped; what XML cannot hold is left out.
+//! An XML writer. Text is always escaped, and characters that XML cannot represent are dropped.
 
 use super::name::{APPLE, CALDAV, CARDDAV, CS, DAV, Known, Parts};
 
-/// Prefixes that the root declares.
+/// The namespace prefixes that the root element declares.
 const PREFIXES: [(&str, &str); 5] =
     [(DAV, "D"), (CALDAV, "C"), (CARDDAV, "CR"), (CS, "CS"), (APPLE, "A")];
 
-/// A document that grows at its end.
+/// An append-only XML document.
 #[derive(Debug)]
 pub struct Writer {
     out: Vec<u8>,
@@ -14,7 +14,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Begins a document; [`Writer::finish`] ends it.
+    /// Starts a document, which [`XmlWriter::finish`] completes.
     pub fn new(root: Known) -> Self {
         let mut writer =
             Self { out: b"<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<".to_vec(), root };
@@ -26,7 +26,8 @@ impl Writer {
         writer
     }
 
-    /// Closes the root and hands out the text, or what [`Writer::take`] left of it.
+    /// Closes the root element and returns the document, or the part of it that [`XmlWriter::take`]
+    /// has not returned.
     pub fn finish(mut self) -> Vec<u8> {
         self.out.extend_from_slice(b"</");
         self.qualified(self.root);
@@ -34,22 +35,21 @@ impl Writer {
         self.out
     }
 
-    /// What is written so far, to send it before the rest is known.
+    /// Takes the output so far, so that it can be sent before the document is complete.
     pub fn take(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.out)
     }
 
-    /// Bytes that wait to be taken.
+    /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
         self.out.len()
     }
 
-    /// Whether everything is taken.
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
     }
 
-    /// An element with attributes and something in it.
+    /// Writes an element with attributes, whose content `write` produces.
     pub fn inside(
         &mut self,
         name: Parts<'_>,
@@ -64,23 +64,23 @@ impl Writer {
         self.out.push(b'>');
     }
 
-    /// An element with text.
+    /// Writes an element that contains text.
     pub fn text(&mut self, name: Parts<'_>, text: &str) {
         self.inside(name, &[], |writer| escape(&mut writer.out, text, false));
     }
 
-    /// An element with nothing in it.
+    /// Writes an empty element.
     pub fn empty(&mut self, name: Parts<'_>) {
         self.empty_with(name, &[]);
     }
 
-    /// An element with attributes only.
+    /// Writes an empty element with attributes.
     pub fn empty_with(&mut self, name: Parts<'_>, attributes: &[(&str, &str)]) {
         self.begin(name, attributes);
         self.out.extend_from_slice(b"/>");
     }
 
-    /// XML that [`super::Element::to_xml`] made.
+    /// Writes XML that [`super::Element::to_xml`] has produced.
     pub fn raw(&mut self, xml: &str) {
         self.out.extend_from_slice(xml.as_bytes());
     }
@@ -113,7 +113,7 @@ fn prefix(space: &str) -> Option<&'static str> {
     PREFIXES.iter().find(|(known, _)| *known == space).map(|(_, prefix)| *prefix)
 }
 
-/// ` name="value"`
+/// Writes ` name="value"`.
 pub(super) fn attribute(out: &mut Vec<u8>, name: &str, value: &str) {
     out.push(b' ');
     out.extend_from_slice(name.as_bytes());
@@ -122,7 +122,8 @@ pub(super) fn attribute(out: &mut Vec<u8>, name: &str, value: &str) {
     out.push(b'"');
 }
 
-/// Readers of XML make LF of each CRLF, and spaces of the breaks in attributes, unless these are written as references.
+/// Escapes text. XML parsers normalise CRLF to LF, and line breaks in attributes to spaces, unless
+/// they are written as character references.
 pub(super) fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
     let bytes = text.as_bytes();
     let mut from = 0;
@@ -137,7 +138,7 @@ pub(super) fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
             b'\t' if attribute => (b"&#9;", 1),
             b'\n' | b'\t' => continue,
             0..0x20 => (b"", 1),
-            // U+FFFE and U+FFFF
+            // These bytes encode U+FFFE and U+FFFF.
             0xef if matches!(bytes.get(at + 1..at + 3), Some([0xbf, 0xbe | 0xbf])) => (b"", 3),
             _ => continue,
         };
@@ -148,7 +149,7 @@ pub(super) fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
     out.extend_from_slice(bytes.get(from..).unwrap_or_default());
 }
 
-/// Letters that XML has no way to write, not even as references.
+/// Returns whether XML cannot represent a character, even as a character reference.
 pub(super) fn impossible(letter: char) -> bool {
     matches!(letter, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
 }

@@ -1,4 +1,4 @@
-//! Reads a body into a tree of elements, with limits.
+//! Parses an XML request body into an element tree, with size limits.
 
 use std::borrow::Cow;
 
@@ -12,38 +12,36 @@ use super::error::Refused;
 use super::name::{DAV, Name, Parts, XML};
 use super::writer;
 
-/// Longest body in XML. Programs ask for thousands of objects at once by name.
+/// The maximum size of an XML body, in bytes. Clients request thousands of objects in one multiget.
 pub const MAX_BODY: usize = 4 << 20;
 const MAX_ELEMENTS: usize = 50_000;
 const MAX_DEPTH: usize = 32;
 const MAX_ATTRIBUTES: usize = 32;
-/// Longest name of an element, and longest namespace, which each element has again.
+/// The maximum length of a local name or a namespace. Each element stores its own copy of the
+/// namespace.
 const MAX_NAME: usize = 255;
-/// Namespaces that no element can have.
+/// The namespaces that no element may have.
 const RESERVED: [&str; 2] = [XML, "http://www.w3.org/2000/xmlns/"];
 
-/// An element and all that is in it.
+/// An XML element with its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Element {
-    /// Its name.
     pub name: Name,
-    /// Its attributes without the declarations of namespaces.
+    /// The attributes, without namespace declarations.
     pub attributes: Vec<(Name, String)>,
-    /// What is in it, in order.
+    /// The child nodes, in document order.
     pub nodes: Vec<Node>,
 }
 
-/// A part of an element.
+/// A child node of an element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Node {
-    /// Text between elements.
     Text(String),
-    /// An element.
     Element(Element),
 }
 
 impl Element {
-    /// The root of a document.
+    /// Parses a document and returns its root element.
     pub fn read(body: &[u8]) -> Result<Self, Refused> {
         let text = decode(body)?;
         let mut reader = NsReader::from_str(&text);
@@ -99,7 +97,7 @@ impl Element {
         }
     }
 
-    /// Elements in it.
+    /// Returns the child elements.
     pub fn children(&self) -> impl Iterator<Item = &Self> {
         self.nodes.iter().filter_map(|node| match node {
             Node::Element(element) => Some(element),
@@ -107,12 +105,12 @@ impl Element {
         })
     }
 
-    /// The first element of that name in it.
+    /// Returns the first child element called `name`.
     pub fn child(&self, name: Parts<'_>) -> Option<&Self> {
         self.children().find(|child| child.name == name)
     }
 
-    /// Text that is directly in it.
+    /// Returns the element's own text, without that of its descendants.
     pub fn text(&self) -> Cow<'_, str> {
         let mut texts = self.nodes.iter().filter_map(|node| match node {
             Node::Text(text) => Some(text.as_str()),
@@ -127,19 +125,20 @@ impl Element {
         }
     }
 
-    /// An attribute without namespace.
+    /// Returns the value of an attribute that has no namespace.
     pub fn attribute(&self, name: &str) -> Option<&str> {
         let found = self.attributes.iter().find(|(one, _)| *one == ("", name));
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Addresses in it: `DAV:href`.
+    /// Returns the text of the `DAV:href` children.
     pub fn hrefs(&self) -> Vec<String> {
         let hrefs = self.children().filter(|child| child.name == (DAV, "href"));
         hrefs.map(|href| href.text().trim().to_owned()).collect()
     }
 
-    /// XML that stands for itself anywhere: it declares what it needs.
+    /// Serialises the element with its own namespace declarations, so that it can be embedded in
+    /// any document.
     pub fn to_xml(&self) -> String {
         let mut out = Vec::new();
         self.write(&mut out, "");
@@ -181,7 +180,7 @@ impl Element {
     }
 }
 
-/// UTF-8, or UTF-16 with its mark.
+/// Decodes UTF-8, or UTF-16 with a byte order mark.
 fn decode(body: &[u8]) -> Result<Cow<'_, str>, Refused> {
     if body.len() > MAX_BODY {
         return Err(Refused::TooLarge("The request is too long."));
@@ -198,7 +197,7 @@ fn decode(body: &[u8]) -> Result<Cow<'_, str>, Refused> {
         [0xef, 0xbb, 0xbf, rest @ ..] => rest,
         _ => body,
     };
-    // what is declared as something else fails here, unless it has no letters but those of ASCII
+    // A document in any other declared encoding fails here, unless it is pure ASCII.
     let text = std::str::from_utf8(text);
     text.map(Cow::Borrowed).map_err(|_| Refused::Malformed("Only UTF-8 is accepted."))
 }
@@ -233,7 +232,7 @@ fn element(
     }
     let mut attributes = Vec::new();
     for (number, attribute) in start.attributes().enumerate() {
-        // each is compared with all before it
+        // The duplicate check compares each attribute with all previous ones.
         if number >= MAX_ATTRIBUTES {
             return Err(Refused::TooLarge("An element has too many attributes."));
         }
@@ -275,7 +274,7 @@ fn name(space: &ResolveResult<'_>, local: &str) -> Result<Name, Refused> {
     }
 }
 
-/// Whether XML takes this as a local name: what is kept here is written into other answers.
+/// Returns whether `text` is a valid XML local name. Stored names are later written into responses.
 pub(super) fn is_name(text: &str) -> bool {
     let begins = |letter| {
         matches!(letter, 'A'..='Z' | '_' | 'a'..='z' | '\u{c0}'..='\u{d6}' | '\u{d8}'..='\u{f6}' | '\u{f8}'..='\u{2ff}'

@@ -1,4 +1,4 @@
-//! When somebody has time (RFC 4791 §7.10, RFC 6638 §5).
+//! Free/busy requests and reports (RFC 4791 §7.10, RFC 6638 §5).
 
 use std::sync::Arc;
 
@@ -18,11 +18,11 @@ use posthouse_groupware::{
 use super::{Call, Context, fault::Fault, mounts::AT_ONCE};
 use crate::codec::{Condition, moment, name::cal, schedule_response};
 
-/// Most people whose times are asked for at once.
+/// The maximum number of attendees in one free/busy request.
 const MAX_ASKED: usize = 200;
-/// Nobody here, or nobody whom the address book shows (RFC 5546 §3.6).
+/// The status for an address that is not local or is hidden from the address list (RFC 5546 §3.6).
 const UNKNOWN: &str = "3.7;Invalid calendar user";
-/// The store with the calendars does not answer.
+/// The status for an attendee whose store does not respond.
 const AWAY: &str = "5.1;Service unavailable";
 
 /// A VFREEBUSY request.
@@ -30,7 +30,7 @@ struct Question {
     span: Span,
     uid: String,
     organizer: String,
-    /// As they are written, and their addresses.
+    /// Each ATTENDEE value as written, with its email address.
     guests: Vec<(String, String)>,
 }
 
@@ -52,7 +52,8 @@ impl Question {
 }
 
 impl Context {
-    /// Answers a VFREEBUSY request: each colleague's times, "unknown" for everybody else.
+    /// Handles a VFREEBUSY request. Local users and resources get their busy time, and all other
+    /// attendees are reported as invalid.
     pub(super) async fn tell_times(self: &Arc<Self>, call: &Call) -> Result<Response, Fault> {
         let body = call.body.clone();
         let question = self.work(is_light(&body), move |_| Ok(Question::read(&body))).await?;
@@ -86,7 +87,7 @@ impl Context {
         Ok((kind, self.work(is_light, write).await?).into_response())
     }
 
-    /// The answer to a report.
+    /// Renders the response to a `free-busy-query` report.
     pub(super) fn written(&self, times: &[Busy], span: Span) -> String {
         let uid = posthouse_directory::fresh_id().to_string();
         busy::written(

@@ -1,4 +1,4 @@
-//! Making, describing and removing calendars and address books.
+//! Creates calendars and address books, and changes their properties.
 
 use axum::{
     http::{StatusCode, header},
@@ -19,7 +19,7 @@ use crate::codec::{
     name::{apple, cal, card, cs, dav},
 };
 
-/// What of a calendar is for its viewer alone, even where it is somebody else's.
+/// The properties that each viewer sets separately, even on another user's calendar.
 const OF_VIEWER: &[(&str, &str)] = &[
     apple::CALENDAR_COLOR,
     apple::CALENDAR_ORDER,
@@ -28,7 +28,7 @@ const OF_VIEWER: &[(&str, &str)] = &[
     cal::DEFAULT_ALARM_DATETIME,
 ];
 
-/// Whether a property is found out, and nobody sets it.
+/// Returns whether a property is computed by the server and cannot be set.
 fn is_protected(name: &Name) -> bool {
     [
         dav::GET_ETAG,
@@ -54,7 +54,8 @@ fn is_protected(name: &Name) -> bool {
     .contains(&name.parts())
 }
 
-/// As the store keeps it: the name as a text, everything else as it was sent.
+/// Converts a property to its stored form: text for the display name, and the client's XML for all
+/// others.
 fn property(element: &Element) -> (String, String) {
     match element.name == dav::DISPLAY_NAME {
         true => (Property::NAME.to_owned(), element.text().into_owned()),
@@ -63,10 +64,10 @@ fn property(element: &Element) -> (String, String) {
 }
 
 impl Context {
-    /// MKCALENDAR and MKCOL.
+    /// Handles MKCALENDAR and MKCOL.
     pub(super) async fn make(&self, call: Call, is_calendar: bool) -> Result<Response, Fault> {
         let Path::Collection(home, slug) = &call.path else { return Err(Fault::Status(403)) };
-        // these names are taken: for the company's address book, and for folders of others
+        // The slugs of the global address list and of shared folders are reserved.
         if is_company(*home, slug) {
             return Err(Fault::Status(405));
         }
@@ -76,7 +77,7 @@ impl Context {
         let wanted = Mkcol::parse(&call.body, is_calendar)?;
         let fits = match (wanted.making, home.shelf) {
             (Making::Calendar, Shelf::Calendars) | (Making::AddressBook, Shelf::Cards) => true,
-            // a program that says nothing means what is kept here
+            // A plain MKCOL creates the kind of collection that the home contains.
             (Making::Folder, _) => !is_calendar,
             _ => false,
         };
@@ -115,13 +116,13 @@ impl Context {
         Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-cache")]).into_response())
     }
 
-    /// PROPPATCH: all or none.
+    /// Handles PROPPATCH. The changes are applied atomically.
     pub(super) async fn patch(&self, call: Call) -> Result<Response, Fault> {
         let Proppatch(changes) = Proppatch::parse(&call.body)?;
         let place = match &call.path {
             Path::Collection(home, slug) if is_company(*home, slug) => None,
             Path::Collection(home, slug) => Some(self.place(&call.viewer, *home, slug).await?),
-            // macOS sets what it likes on them and stops if it may not
+            // macOS sets arbitrary properties on these resources and stops if that fails.
             Path::Home(_) | Path::Principal(_) | Path::Inbox(_) | Path::Outbox(_) => None,
             _ => return Err(Fault::Status(403)),
         };
@@ -141,7 +142,7 @@ impl Context {
                 let outcome = match (is_refused, is_protected(name)) {
                     (false, _) => Ok(Value::Empty),
                     (true, true) => Err(403),
-                    // the others would do, but go with it
+                    // The other changes are valid, but fail with the protected one.
                     (true, false) => Err(424),
                 };
                 (name.parts(), outcome)

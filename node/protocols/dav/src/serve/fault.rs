@@ -1,4 +1,4 @@
-//! Why a request is not done, as clients understand it.
+//! Maps errors to DAV responses.
 
 use axum::{
     http::{HeaderValue, StatusCode, header},
@@ -14,22 +14,19 @@ use crate::codec::{
     name::{CALDAV, CARDDAV, cal, dav},
 };
 
-/// What a client hears.
+/// An error that is returned to the client.
 #[derive(Debug)]
 pub(super) enum Fault {
-    /// Nothing but a number.
+    /// A status code without a body.
     Status(u16),
-    /// Sign on first.
     WhoAreYou,
-    /// A larger body than anybody needs.
     TooLarge,
-    /// A larger answer than anybody needs.
     TooMuch,
-    /// A condition of the protocol.
+    /// A malformed request or a failed condition.
     Refused(Refused),
-    /// The same with words for people.
+    /// A rejection with a readable explanation.
     Because(Refused, String),
-    /// It may work in a moment; the reason is for the log.
+    /// A retry may succeed. The reason is only logged.
     Later(String),
 }
 
@@ -55,7 +52,7 @@ impl From<Invalid> for Fault {
 
 impl From<itip::Refused> for Fault {
     fn from(refused: itip::Refused) -> Self {
-        // DAVx5 takes back a change only for this one
+        // DAVx5 reverts a local change only for `need-privileges`.
         if matches!(refused, itip::Refused::NotYours(_)) {
             let missing = vec![("/dav/".to_owned(), dav::WRITE_CONTENT)];
             let condition = Refused::Condition(Condition::NeedPrivileges(missing));
@@ -65,7 +62,8 @@ impl From<itip::Refused> for Fault {
     }
 }
 
-/// What is about an address gets it from [`super::place::Addressed::refusal`].
+/// Errors that must include an href are converted by [`super::view::DavCollection::to_dav_error`]
+/// instead.
 impl From<Why> for Fault {
     fn from(why: Why) -> Self {
         match why {
@@ -147,7 +145,7 @@ impl IntoResponse for Fault {
             }
             Self::Because(refused, text) => {
                 let mut response = Self::Refused(refused).into_response();
-                // programs show it, if anything
+                // Clients that display a reason at all display this header.
                 let plain: String = text.chars().filter(|c| (' '..='~').contains(c)).collect();
                 if let Ok(value) = HeaderValue::from_str(&plain) {
                     response.headers_mut().insert("x-reason", value);

@@ -1,4 +1,4 @@
-//! PROPFIND: what is there, and what it is like.
+//! Handles PROPFIND.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -19,7 +19,8 @@ use super::{
 use crate::codec::{Depth, Home, Multistatus, Path, Propfind, Shelf, Wanted, name::dav};
 
 impl Context {
-    /// Goes through objects of a folder that the viewer knows of, portion by portion, with their bytes if they are asked for.
+    /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.
+    /// The objects include their content if `which` requests it.
     pub(super) async fn objects<S: Send + 'static>(
         self: &Arc<Self>,
         place: &Place,
@@ -33,7 +34,7 @@ impl Context {
             .await
     }
 
-    /// The names that the store has for what the viewer knows by these.
+    /// Maps the resource names that the viewer sees to the names in the store.
     pub(super) async fn stored_names(
         self: &Arc<Self>,
         place: &Place,
@@ -53,7 +54,7 @@ impl Context {
         Ok(found.await?.2)
     }
 
-    /// One object, by the name that the viewer knows.
+    /// Returns the object with the resource name that the viewer sees.
     pub(super) async fn object(
         self: &Arc<Self>,
         place: &Place,
@@ -63,7 +64,7 @@ impl Context {
         Ok(self.portion(place, (which, true), String::new()).await?.0.pop())
     }
 
-    /// Finds out what the viewer's mailbox uses, if that is wanted.
+    /// Loads the usage and quota of the viewer's mailbox, if a quota property is requested.
     async fn weigh(&self, viewer: &mut Viewer, wanted: &Propfind) -> Result<(), Fault> {
         let (Propfind::Properties(names) | Propfind::All(names)) = wanted else { return Ok(()) };
         let quota = [dav::QUOTA_USED_BYTES, dav::QUOTA_AVAILABLE_BYTES];
@@ -80,7 +81,7 @@ impl Context {
         let Call { mut viewer, path, asked, headers, body, .. } = call;
         let wanted = self.parsed(&body, Propfind::parse).await?;
         self.weigh(&mut viewer, &wanted).await?;
-        // a whole tree is never sent at once: what is asked for so is mostly one folder
+        // `Depth: infinity` is treated as depth 1. Such a request usually targets a single folder.
         let deep = !matches!(headers.depth, Some(Depth::Zero));
         let mut answer = Multistatus::new(headers.minimal);
         let mut tell = |path: &Path, resource: &Resource<'_>| {
@@ -178,7 +179,7 @@ impl Context {
     }
 }
 
-/// Whether it is the company's address book.
+/// Returns whether a collection is the global address list.
 pub(super) fn is_company(home: Home, slug: &str) -> bool {
     home.shelf == Shelf::Cards && slug == company::SLUG
 }

@@ -1,4 +1,5 @@
-//! Folders of others in one's own home: those of colleagues, shared mailboxes and rooms, and public ones.
+//! Mounts other accounts' folders in the viewer's home: those of other users, shared mailboxes and
+//! resources, and public folders.
 
 use std::collections::HashMap;
 
@@ -9,15 +10,15 @@ use posthouse_store::ObjectFolder;
 
 use super::{Context, fault::Fault, place::Place, viewer::Viewer};
 
-/// Mailboxes that one request asks at the same time.
+/// The maximum number of mailboxes that one request queries concurrently.
 pub(super) const AT_ONCE: usize = 16;
 
-/// Folders of others as they were last seen.
+/// The last known folders of other accounts, by owner and viewer.
 #[derive(Default)]
 pub(super) struct Seen(Mutex<HashMap<(AccountId, AccountId), Vec<ObjectFolder>>>);
 
 impl Seen {
-    /// Most pairs of people that are remembered.
+    /// The maximum number of cached pairs of owner and viewer.
     const MAX: usize = 10_000;
 
     fn keep(&self, who: (AccountId, AccountId), folders: &[ObjectFolder]) {
@@ -38,13 +39,14 @@ impl Seen {
 }
 
 impl Context {
-    /// All folders of others that somebody wants to see.
+    /// Returns all shared folders to which the viewer is subscribed.
     pub(super) async fn mounts(&self, viewer: &Viewer) -> Vec<Place> {
         let of = |opened: Opened| async move {
             let Some(owner) = self.directory.account(opened.owner) else { return Vec::new() };
             let folders = match self.folders_of(&owner, viewer).await {
                 Ok(folders) => folders,
-                // programs throw away what is missing from a list
+                // The cached folders are used because clients delete collections that are missing
+                // from a listing.
                 Err(_) => self.shared.seen.last((owner.id, viewer.account.id)),
             };
             let is_wanted = |folder: &&ObjectFolder| {
@@ -68,11 +70,11 @@ impl Context {
         Ok(folders)
     }
 
-    /// One of them by its number, wanted or not.
+    /// Returns a shared folder by its ID, whether or not the viewer is subscribed to it.
     pub(super) async fn mount(&self, viewer: &Viewer, number: u64) -> Result<Option<Place>, Fault> {
         let mut all = self.directory.shared_with(viewer.account.id);
         all.retain(|opened| opened.access(number).is_some());
-        // the number does not say whose it is: the likely ones first
+        // The ID does not identify the owner, so the most likely owners are tried first.
         all.sort_by_cached_key(|opened| {
             !opened.names(number)
                 && !self.shared.seen.has((opened.owner, viewer.account.id), number)

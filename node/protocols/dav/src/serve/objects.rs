@@ -1,4 +1,4 @@
-//! Single events, tasks and contacts: reading, storing, removing, moving.
+//! Handles GET, PUT, DELETE, COPY and MOVE for events, tasks and contacts.
 
 use std::sync::Arc;
 
@@ -28,7 +28,8 @@ use crate::codec::{
 
 const SCHEDULE_TAG: HeaderName = HeaderName::from_static("schedule-tag");
 
-/// The client is not told the tag of another text than it has sent (RFC 4791 §5.3.4).
+/// Builds the response to a PUT. No ETag is sent if the stored data differs from the request body
+/// (RFC 4791 §5.3.4).
 fn answer(place: &Place, kept: Kept) -> Response {
     let status = if kept.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
     let mut response = status.into_response();
@@ -75,7 +76,7 @@ impl Context {
         }
     }
 
-    /// A folder as one file, to take along.
+    /// Exports a folder as one file.
     pub(super) async fn whole(self: &Arc<Self>, place: &Place) -> Result<Response, Fault> {
         if place.folder.size > files::MAX_FILE as u64 {
             return Err(Fault::TooMuch);
@@ -109,7 +110,8 @@ impl Context {
             let place = self.place(&call.viewer, *home, slug).await?;
             place.need(Access::Write)?;
             let is_of_room = self.is_of_room(&place);
-            // where the client says that it is new, the store is the one to find out
+            // With `If-None-Match: *`, the read is skipped and the store checks that the object is
+            // new.
             let before = match attempt == 0 && call.headers.only.wants_new() && !is_of_room {
                 true => None,
                 false => self.object(&place, name).await?,
@@ -120,7 +122,7 @@ impl Context {
             let keeping =
                 Keeping { name: name.clone(), before, text: call.body.clone(), tells: true };
             match self.keep(&call.viewer.account, &place, keeping).await {
-                // somebody else was faster: what follows from the change is another thing now
+                // A concurrent write has won, so the scheduling effects must be computed again.
                 Err(Why::Refused(Refusal::Changed)) => {}
                 Err(why) => return Err(place.refusal(why)),
                 Ok(kept) => return Ok(answer(&place, kept)),
@@ -162,7 +164,7 @@ impl Context {
         Err(Why::contended().into())
     }
 
-    /// MOVE and COPY.
+    /// Handles MOVE and COPY.
     pub(super) async fn relocate(
         self: &Arc<Self>,
         call: Call,
@@ -213,7 +215,8 @@ impl Context {
         Ok(if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response())
     }
 
-    /// To somebody else's folder, or once more.
+    /// Copies an object, or moves it by copying and deleting, as a move to another account's folder
+    /// requires.
     async fn carry(
         self: &Arc<Self>,
         object: &Object,
@@ -245,7 +248,7 @@ impl Context {
         }
         let mail = match copies {
             true => Vec::new(),
-            // the meeting is nobody's whose guests know him
+            // The attendees do not know the new owner, so the move counts as a removal.
             false => self.farewell(place, object, call.headers.schedule_reply).await?,
         };
         self.check_letters(&call.viewer.account, place, &mail)
@@ -265,7 +268,8 @@ impl Context {
     }
 }
 
-/// Refuses to move or copy an object over what has to stay. Another meeting does: nobody would hear that it is gone.
+/// Checks that COPY or MOVE may overwrite the destination. A different meeting is never
+/// overwritten, because its participants would not be notified.
 fn may_replace(
     target: &Place,
     there: Option<&Object>,
@@ -285,5 +289,5 @@ fn may_replace(
     Ok(())
 }
 
-/// Namespaces of data in reports.
+/// The properties that carry object data in reports.
 pub(super) const DATA: [(&str, &str); 2] = [(CALDAV, "calendar-data"), (CARDDAV, "address-data")];

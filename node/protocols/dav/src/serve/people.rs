@@ -1,4 +1,4 @@
-//! Principals: people, groups and rooms, as calendar programs look for them.
+//! Principal lookup and search: users, groups and resources.
 
 use posthouse_directory::{AccountId, AccountView, KindView, PersonQuery, ResourceKind};
 use posthouse_groupware::filter::{MatchType, TextMatch};
@@ -10,17 +10,16 @@ use crate::codec::{
     name::{cal, cs, dav},
 };
 
-/// Most people in one answer.
 pub(super) const MAX: usize = 200;
 
-/// Somebody, or something, that can be invited.
+/// A user, group or resource that can be invited.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Somebody {
     pub(super) id: Uuid,
     pub(super) name: String,
-    /// The one that is shown first.
+    /// The email addresses, the primary one first.
     pub(super) addresses: Vec<String>,
-    /// CUTYPE (RFC 5545 §3.2.3).
+    /// The CUTYPE (RFC 5545 §3.2.3).
     pub(super) kind: &'static str,
 }
 
@@ -37,7 +36,7 @@ impl Somebody {
         Self { id: view.id.0, name: name.to_owned(), addresses, kind }
     }
 
-    /// What a property says, for searches.
+    /// Returns the values of a searchable property.
     fn says(&self, name: &Name) -> Vec<String> {
         match name.parts() {
             dav::DISPLAY_NAME => vec![self.name.clone()],
@@ -63,7 +62,8 @@ fn fits(wanted: &TextMatch, value: &str) -> bool {
 }
 
 impl Context {
-    /// Somebody by id. Whoever is not shown in the address book is there for himself only.
+    /// Returns a principal by ID. A user who is hidden from the address list is visible only to
+    /// themselves.
     pub(super) fn somebody(&self, viewer: &Viewer, id: Uuid) -> Option<Somebody> {
         if id == viewer.id() {
             let account = &viewer.account;
@@ -85,9 +85,9 @@ impl Context {
         found
     }
 
-    /// People whose properties say something.
+    /// Returns the principals whose properties match the searches.
     pub(super) fn search(&self, viewer: &Viewer, searches: &[Search], any: bool) -> Vec<Somebody> {
-        // the words narrow them down, where all of them are about names and addresses
+        // The search terms prefilter the directory if all searches concern names and addresses.
         let texts =
             searches.iter().map(|search| search.text.text.trim_start_matches("mailto:").to_owned());
         let is_narrow = |search: &Search| {

@@ -1,4 +1,4 @@
-//! Calendars and address books that somebody sees: own ones, and those of others.
+//! Resolves the calendars and address books that a viewer sees, both owned and shared.
 
 pub(super) use posthouse_calendar::Place;
 use posthouse_calendar::{Fault as Why, SHARED};
@@ -11,19 +11,19 @@ use crate::codec::{
     name::{cal, card, dav},
 };
 
-/// What DAV makes of a place.
+/// DAV-specific operations on a [`CollectionView`].
 pub(super) trait Addressed {
     fn shelf(&self) -> Shelf;
     fn href(&self) -> String;
-    /// The address of what the store has by this name.
+    /// Returns the href of the object that has this name in the store.
     fn object(&self, name: &str) -> String;
-    /// Components that it takes.
+    /// Returns the supported component types.
     fn components(&self) -> Vec<String>;
-    /// Refuses who may not do so much.
+    /// Fails with `need-privileges` unless the viewer has at least this access.
     fn need(&self, access: Access) -> Result<(), Fault>;
-    /// Refuses to change a private event of somebody else.
+    /// Fails if the object is a private event of another user.
     fn may_change(&self, object: &Object) -> Result<(), Fault>;
-    /// A refusal, with the addresses that it is about.
+    /// Converts a service error, adding the hrefs that it refers to.
     fn refusal(&self, why: Why) -> Fault;
 }
 
@@ -89,13 +89,14 @@ pub(super) fn shelf(purpose: FolderUse) -> Shelf {
     if purpose == FolderUse::Contacts { Shelf::Cards } else { Shelf::Calendars }
 }
 
-/// Whether everybody has such a folder.
+/// Returns whether the slug is that of a default folder, which every user has.
 fn is_usual(of: Shelf, slug: &str) -> bool {
     USUAL_FOLDERS.iter().any(|(purpose, usual, _)| shelf(*purpose) == of && *usual == slug)
 }
 
 impl Context {
-    /// All folders of a kind that somebody sees, own ones first: macOS takes the first address book.
+    /// Returns all collections of one kind that the viewer sees. The viewer's own come first,
+    /// because macOS uses the first address book.
     pub(super) async fn places(&self, viewer: &Viewer, of: Shelf) -> Result<Vec<Place>, Fault> {
         let own = viewer.mailbox();
         let folders = self.stores.object_folders(own, Some(own)).await??;
@@ -113,7 +114,8 @@ impl Context {
         Ok(places)
     }
 
-    /// A folder by its path. What others have does not exist for whoever may not see it.
+    /// Resolves a collection by its path. A folder to which the viewer has no access is reported as
+    /// missing.
     pub(super) async fn place(
         &self,
         viewer: &Viewer,
@@ -132,7 +134,7 @@ impl Context {
         let is_it = |one: &&ObjectFolder| shelf(one.purpose) == home.shelf && one.slug == slug;
         match folders.iter().find(is_it) {
             Some(folder) => Ok(Place::own(viewer.account.id, folder, &folders)),
-            // programs remember a path from before the mailbox moved here
+            // Clients remember paths from before the mailbox was migrated.
             None if is_usual(home.shelf, slug) => {
                 let all = self.places(viewer, home.shelf).await?;
                 all.into_iter().find(|place| place.slug == slug).ok_or(Fault::Status(404))
@@ -142,12 +144,12 @@ impl Context {
     }
 }
 
-/// The number of somebody else's folder, as its path has it.
+/// Parses the ID of a shared folder from its slug.
 pub(super) fn shared_number(slug: &str) -> Option<u64> {
     slug.strip_prefix(SHARED)?.parse().ok()
 }
 
-/// What a new folder is for, by the components that it takes.
+/// Derives the purpose of a new folder from its supported component types.
 pub(super) fn purpose(shelf: Shelf, components: &[String]) -> Result<FolderUse, Fault> {
     if shelf == Shelf::Cards {
         return Ok(FolderUse::Contacts);

@@ -1,4 +1,4 @@
-//! What there is to say of each resource.
+//! Computes the properties of each resource.
 
 use std::borrow::Cow;
 
@@ -18,7 +18,7 @@ use crate::codec::{
     name::{Known, cal, card, cs, dav},
 };
 
-/// Something with an address.
+/// A resource whose properties can be requested.
 pub(super) enum Resource<'a> {
     Root,
     Principals,
@@ -32,7 +32,7 @@ pub(super) enum Resource<'a> {
     CompanyCard(&'a CompanyCard),
 }
 
-/// The usual ones of RFC 4918 and of calendars: what `allprop` asks for.
+/// The properties that `allprop` returns: the common ones of RFC 4918 and of calendars.
 const USUAL: &[Known] = &[
     dav::DISPLAY_NAME,
     dav::RESOURCE_TYPE,
@@ -45,16 +45,18 @@ const USUAL: &[Known] = &[
     cal::SUPPORTED_CALENDAR_COMPONENT_SET,
 ];
 
-/// The tag of an object: of what it is, not of when.
+/// Returns the ETag of an object, which normally depends on its content rather than its
+/// modification time.
 pub(super) fn tag(place: &Place, object: &Object) -> String {
     match place.veil {
-        // by a hash one could try out what it says
+        // A content hash would let a viewer with free/busy access confirm guesses about the
+        // content.
         Some(_) => format!("\"{}{}\"", object.row.modseq, place.mark()),
         None => tag_of(place, object.body),
     }
 }
 
-/// The same for what has just been stored.
+/// Returns the ETag for a content hash.
 pub(super) fn tag_of(place: &Place, body: BodyHash) -> String {
     let hash: String = body.0.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
     format!("\"{hash}{}\"", place.mark())
@@ -86,7 +88,7 @@ fn mailto(addresses: &[String]) -> Vec<String> {
 }
 
 impl Context {
-    /// Answers to what a client wants to know of a resource.
+    /// Returns the value or error status of each requested property of a resource.
     pub(super) fn answers<'a>(
         &self,
         viewer: &Viewer,
@@ -117,7 +119,7 @@ impl Context {
         resource: &Resource<'a>,
         name: (&str, &str),
     ) -> Option<Value<'a>> {
-        // what each resource has
+        // These properties are common to all resources.
         match name {
             dav::CURRENT_USER_PRINCIPAL => return Some(hrefs(&[Path::Principal(viewer.id())])),
             dav::PRINCIPAL_COLLECTION_SET => return Some(hrefs(&[Path::Principals])),
@@ -127,7 +129,7 @@ impl Context {
             }
             dav::OWNER => return Some(Value::Hrefs(vec![owner(viewer, resource)])),
             dav::QUOTA_USED_BYTES | dav::QUOTA_AVAILABLE_BYTES => {
-                // how full the mailbox of somebody else is, is not told
+                // The quota usage of other users' mailboxes is not disclosed.
                 let is_own = matches!(
                     resource,
                     Resource::Home(_) | Resource::Folder(Place { access: None, .. })
@@ -142,7 +144,7 @@ impl Context {
         match resource {
             Resource::Root | Resource::Principals => match name {
                 dav::RESOURCE_TYPE => Some(Value::Names(vec![dav::COLLECTION])),
-                // the first step of programs that ask for the principal by this name
+                // Some clients start principal discovery with this property.
                 dav::PRINCIPAL_URL => Some(hrefs(&[Path::Principal(viewer.id())])),
                 dav::SUPPORTED_REPORT_SET => Some(Value::Reports(vec![
                     dav::PRINCIPAL_PROPERTY_SEARCH,
@@ -169,7 +171,8 @@ impl Context {
                     let home = viewer.home(Shelf::Calendars);
                     Some(hrefs(&[Path::Collection(home, "calendar".to_owned())]))
                 }
-                // invitations are put into the calendar at once: nothing is ever in here
+                // The inbox is always empty, because invitations are added directly to the
+                // calendar.
                 dav::SYNC_TOKEN | cs::GET_CTAG => Some("urn:posthouse:inbox:0".into()),
                 dav::SUPPORTED_REPORT_SET => Some(Value::Reports(vec![
                     cal::CALENDAR_QUERY,
@@ -239,7 +242,7 @@ impl Context {
             dav::DISPLAY_NAME => {
                 let own = place.folder.property(Property::NAME).unwrap_or(&place.slug);
                 match place.access {
-                    // whose it is, unless the viewer has given it a name
+                    // The owner's name is appended, unless the viewer has renamed the folder.
                     Some(_) if !has_own(place, Property::NAME) => {
                         match self.directory.account(place.owner).filter(|one| !one.is_public()) {
                             Some(owner) => format!("{own} ({})", owner.shown_name()).into(),
@@ -268,7 +271,7 @@ impl Context {
                     .property("{urn:ietf:params:xml:ns:caldav}schedule-calendar-transp");
                 match stored {
                     Some(xml) => Value::Raw(xml.into()),
-                    // tasks and notes keep nobody busy
+                    // Tasks, notes and shared calendars do not count as the viewer's busy time.
                     None if place.folder.purpose != FolderUse::Calendar
                         || place.access.is_some() =>
                     {
@@ -299,7 +302,7 @@ impl Context {
 
     fn sharees(&self, place: &Place) -> Vec<Sharee> {
         let one = |id: AccountId, access: Option<Access>| {
-            // a domain, or everybody, has no address that a program could show
+            // A share with a domain or with all users has no address that a client could display.
             let account = self.directory.account(id).filter(|one| !one.is_public())?;
             let address = self.directory.address_of(&account)?;
             let access = access.map(|access| match access {
@@ -420,7 +423,8 @@ fn principal<'a>(viewer: &Viewer, who: &Somebody, name: (&str, &str)) -> Option<
         }
         cal::CALENDAR_USER_TYPE => who.kind.into(),
         cs::EMAIL_ADDRESS_SET => Value::Texts(cs::EMAIL_ADDRESS, who.addresses.clone()),
-        // that of others is closed, but programs that look for people pass over whoever has none
+        // Other users' homes are inaccessible, but clients that search for principals skip those
+        // without a home.
         cal::CALENDAR_HOME_SET => {
             hrefs(&[Path::Home(Home { shelf: Shelf::Calendars, owner: who.id })])
         }

@@ -1,4 +1,4 @@
-//! Calendars that anybody may read who knows their address.
+//! Serves published calendars, which anyone with the URL can read.
 
 use std::sync::Arc;
 
@@ -17,10 +17,11 @@ use super::{
 };
 use crate::codec::{Headers, Shelf};
 
-/// What [`Publication::path`] begins with.
+/// The prefix of [`Publication::path`].
 pub(super) const BELOW: &str = "/dav/published/";
 
-/// Published calendars are put together one at a time: strangers get neither much memory nor all threads.
+/// Published calendars are exported one at a time, so that unauthenticated clients cannot take much
+/// memory or all worker threads.
 pub(super) struct Downloads(Semaphore);
 
 impl Default for Downloads {
@@ -30,7 +31,8 @@ impl Default for Downloads {
 }
 
 impl Context {
-    /// `path` has the secret in it: it goes into no log and no error.
+    /// Serves a published calendar. `path` contains the secret, so it must not appear in logs or
+    /// errors.
     pub(super) async fn published(
         self: &Arc<Self>,
         method: &Method,
@@ -66,7 +68,7 @@ impl Context {
         let mut parts = path.split('/');
         let (owner, folder) = (AccountId(parts.next()?.parse().ok()?), parts.next()?.parse().ok()?);
         let publication = self.directory.publication(owner, folder)?;
-        // these hashes are compared in constant time
+        // BLAKE3 hashes are compared in constant time.
         let is_it = blake3::hash(publication.path(owner, folder).as_bytes())
             == blake3::hash(format!("{BELOW}{path}").as_bytes());
         let account = self.directory.account(owner).filter(|_| is_it)?;

@@ -1,4 +1,4 @@
-//! REPORT: what matches, what was named, what has changed.
+//! Handles REPORT: queries, multiget, collection synchronisation and principal reports.
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
@@ -32,15 +32,16 @@ use crate::codec::{
     search_properties,
 };
 
-/// Longest time for which somebody is told when he is busy.
+/// The longest range of a `free-busy-query`, in seconds.
 const LONGEST: i64 = 3 * 366 * 86_400;
 
-/// Most bytes of one answer.
+/// The maximum size of a response, in bytes.
 const MAX_ANSWER: usize = 64 << 20;
-/// Bytes of objects after which a list of changes is cut: the program asks for the rest.
+/// The amount of object data after which a sync response is truncated. The client then requests the
+/// rest.
 const MAX_CHANGES: usize = 16 << 20;
 
-/// A folder with what is wanted of its objects.
+/// Builds the multi-status response for the objects of one folder.
 pub(super) struct Telling {
     pub(super) viewer: Viewer,
     pub(super) place: Place,
@@ -49,12 +50,12 @@ pub(super) struct Telling {
     pub(super) answer: Multistatus,
 }
 
-/// Refuses an answer that has grown too large.
+/// Fails if the response exceeds [`MAX_RESPONSE_SIZE`].
 pub(super) fn within_limit(answer: &Multistatus) -> Result<(), Fault> {
     if answer.len() > MAX_ANSWER { Err(Fault::TooMuch) } else { Ok(()) }
 }
 
-/// Whether the bytes of objects are needed for an answer.
+/// Returns whether the response needs the content of the objects.
 fn wants_data(wanted: &Wanted) -> bool {
     let names = match &wanted.properties {
         Propfind::Properties(names) | Propfind::All(names) => names,
@@ -79,7 +80,7 @@ fn card_form(wanted: &Wanted) -> Option<Selection> {
 }
 
 impl Telling {
-    /// Tells of an object. `text`: as the viewer sees it.
+    /// Adds an object to the response. `text` is its content as the viewer may see it.
     pub(super) fn tell(
         &mut self,
         context: &Context,
@@ -101,7 +102,7 @@ impl Telling {
         within_limit(&self.answer)
     }
 
-    /// The same, with its bytes if they were fetched.
+    /// Adds an object, with its content if that was fetched.
     fn tell_seen(context: &Context, telling: &mut Self, object: Object) -> Result<(), Fault> {
         let text = object.content.is_some().then(|| telling.place.seen(&object));
         telling.tell(context, &object, text.as_deref())
@@ -119,7 +120,7 @@ impl Telling {
     }
 }
 
-/// A card as it is wanted: in a version that the program reads, and with what it asks for.
+/// Returns a card in the requested vCard version and with the requested properties.
 fn card_text(wanted: &Wanted, text: &[u8]) -> String {
     let version = match wanted.card.version {
         Some(3) => Some(Version::Three),
@@ -197,7 +198,7 @@ impl Context {
                 answer.token("urn:posthouse:inbox:0");
                 Ok(multistatus(answer.finish()))
             }
-            // nothing is ever in there
+            // The scheduling inbox is always empty.
             (Report::CalendarQuery { .. } | Report::CalendarMultiget { .. }, Path::Inbox(_)) => {
                 Ok(multistatus(Multistatus::new(is_minimal).finish()))
             }
@@ -278,7 +279,8 @@ impl Context {
         let found =
             self.objects(place, (which, true), (telling, filter), |context, state, object| {
                 let (telling, filter) = state;
-                // filters see what the viewer sees: what matches tells no more than that
+                // Filters are evaluated on the redacted content, so that a match reveals nothing
+                // hidden.
                 let text = telling.place.seen(&object);
                 match Calendar::parse(&text).is_ok_and(|one| matches(&one, &telling.zones, filter))
                 {
@@ -320,7 +322,7 @@ impl Context {
         let (Telling { mut answer, .. }, found) = state;
         for (href, name) in hrefs.iter().zip(names) {
             if name.is_none_or(|name| !found.contains(&name)) {
-                // in the client's own spelling, so that it knows which
+                // The href is echoed as the client wrote it, so that the client can match it.
                 answer.status(href, 404, None);
             }
         }
@@ -344,7 +346,7 @@ impl Context {
         };
         let with_data = wants_data(&telling.wanted);
         let (most, mut sent) = (limit.map_or(usize::MAX, |limit| limit.max(1) as usize), 0);
-        // what phones hear all day needs no other question to the store
+        // A poll without changes, which is the common case, needs no further store request.
         let mut is_more = known.is_none() || since != place.folder.modseq;
         while is_more {
             if sent >= most || telling.answer.len() > MAX_CHANGES {
@@ -384,7 +386,8 @@ impl Context {
             for name in &removed {
                 telling.answer.status(&place.object(name), 404, None);
             }
-            // what was removed behind the cut would be told twice
+            // The response ends at the truncation point, because later removals would otherwise be
+            // reported twice.
             sent = if cut.is_some() { most } else { sent };
         }
         telling.answer.token(&format!("{}{since}", place.token_start()));
@@ -431,7 +434,7 @@ impl Context {
             }
             Report::Sync { wanted, token, .. } => {
                 let names = match token {
-                    // where it is not known what went since, the client begins anew
+                    // An unknown token makes the client start a full sync.
                     Some(token) => {
                         book.since(token).ok_or(Condition::Named(dav::VALID_SYNC_TOKEN))?
                     }
@@ -447,7 +450,7 @@ impl Context {
         Ok(multistatus(answer.finish()))
     }
 
-    /// Properties with those of the resources that they name: one level, as programs ask for it.
+    /// Handles `expand-property`. Only one level is expanded, which is what clients request.
     fn expand(
         &self,
         viewer: &Viewer,
@@ -467,7 +470,7 @@ impl Context {
                 Propfind::Properties(one.inside.iter().map(|one| one.name.clone()).collect())
             })
             .collect();
-        // whom they name has to outlast the answer
+        // The referenced principals must outlive the results that borrow from them.
         let named: Vec<Vec<(String, Somebody)>> = answers
             .iter()
             .map(|(_, value)| {
@@ -496,7 +499,9 @@ impl Context {
     }
 }
 
-/// The state at which a list of changes has enough bytes, if that is before its end. None before the horizon can be asked for again.
+/// Returns the modseq at which a list of changes exceeds [`MAX_SYNC_BYTES`], or `None` if no
+/// truncation is needed. The modseq is never below `horizon`, because the client could not resume
+/// from there.
 fn cut_at(changed: &[Object], horizon: u64) -> Option<u64> {
     let mut bytes = 0;
     let full = changed.iter().find(|object| {

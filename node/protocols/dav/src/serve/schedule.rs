@@ -1,4 +1,4 @@
-//! What programs post: questions for busy times (RFC 6638), and shares.
+//! Handles POST: free/busy requests (RFC 6638) and calendar sharing.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ impl Context {
     pub(super) async fn post(self: &Arc<Self>, call: Call) -> Result<Response, Fault> {
         match &call.path {
             Path::Outbox(_) => {
-                // no form of another page can send this type
+                // A cross-site HTML form cannot send this content type.
                 if call.kind != "text/calendar" {
                     return Err(Fault::Status(415));
                 }
@@ -34,7 +34,7 @@ impl Context {
                 place.need(posthouse_directory::Access::Own)?;
                 match self.parsed(&call.body, Posted::parse).await? {
                     Posted::Share(invites) => self.share(&call.viewer, &place, invites).await?,
-                    // what is shared is there at once: nobody has to accept it
+                    // Shares take effect immediately and need no acceptance.
                     Posted::Reply { .. } => {}
                 }
                 Ok(StatusCode::OK.into_response())
@@ -52,7 +52,7 @@ impl Context {
         let (owner, folder) = (place.owner, place.folder.id.0);
         let before: Vec<AccountId> =
             self.directory.share(owner, folder).into_iter().map(|share| share.who).collect();
-        // whom the address book does not show cannot be found out so either
+        // Sharing must not reveal accounts that are hidden from the address list.
         let whose = |who: &str| -> Option<AccountId> {
             let id = match Path::parse(who) {
                 Ok(Path::Principal(id)) => AccountId(id),
@@ -70,7 +70,7 @@ impl Context {
                 Invite::Set { who, .. } => (who, Some(posthouse_directory::Access::Write)),
                 Invite::Remove(who) => (who, None),
             };
-            // somebody outside has no home here that could show it
+            // An external user has no home in which the calendar could appear.
             changes.push((whose(who).ok_or(Fault::Status(403))?, access));
         }
         match self.planner.share(&viewer.account, place, &changes).await {

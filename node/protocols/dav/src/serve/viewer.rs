@@ -1,4 +1,4 @@
-//! Who asks.
+//! The authenticated user of a request.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use uuid::Uuid;
 
 use crate::codec::{Home, Path, Shelf};
 
-/// Whoever asks.
+/// The user who makes the request.
 #[derive(Clone)]
 pub(super) struct Viewer {
     pub(super) account: Arc<Account>,
-    /// Bytes that the mailbox uses, and its limit; only where they are asked for.
+    /// The mailbox's used bytes and limit. They are loaded only if a quota property is requested.
     pub(super) quota: Option<(u64, Option<u64>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Work that takes processor time.
+//! Runs CPU-intensive work through the calendar service's workers.
 
 use std::sync::Arc;
 
@@ -7,7 +7,8 @@ use posthouse_calendar::LIGHT;
 use super::{Context, fault::Fault};
 
 impl Context {
-    /// Does work in place if it is light, and else when it is its turn.
+    /// Runs `work` inline if it is cheap, and otherwise on a blocking thread as soon as a permit is
+    /// available.
     pub(super) async fn work<T: Send + 'static>(
         self: &Arc<Self>,
         is_light: bool,
@@ -17,7 +18,7 @@ impl Context {
         self.planner.work(is_light, move |_| work(&context)).await
     }
 
-    /// The same for what is read from the body of a request.
+    /// Parses a request body, on a blocking thread if it is large.
     pub(super) async fn parsed<T: Send + 'static>(
         self: &Arc<Self>,
         body: &axum::body::Bytes,

@@ -1,4 +1,4 @@
-//! Requests for what is somebody else's (A30), and those that are made to cost (A17).
+//! Tests unauthorised access to other users' data (A30) and resource exhaustion (A17).
 
 use posthouse_directory::Access;
 
@@ -54,7 +54,7 @@ async fn each_method_on_each_path_does_what_the_right_allows_and_no_more() {
         format!("{mount}..%2Fcalendar%2Fa.ics%00"),
     ];
     let open = [mount.clone(), format!("{mount}a.ics")];
-    // all that Anna can tell of what is hers
+    // Captures everything that Anna can observe of her own data.
     let state = async || {
         let listed = anna.find(&anna.path(""), "1", "<displayname/>").await.text;
         let shares = site.directory.shares_of(anna.id);

@@ -1,5 +1,6 @@
-//! Requests as programs send them, answered over a real directory and store.
-#![allow(clippy::unwrap_used, unreachable_pub)] // a test fails by panicking
+//! Integration tests that send client requests to the DAV router, backed by a real directory and
+//! store.
+#![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
 mod meetings;

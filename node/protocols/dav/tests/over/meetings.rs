@@ -1,4 +1,4 @@
-//! Inviting and answering, also for others.
+//! Tests invitations and replies, including those sent by delegates.
 
 use posthouse_directory::{Access, Deputy, Kind, ResourceInfo, State};
 use posthouse_store::FolderUse;
@@ -35,7 +35,7 @@ async fn only_a_deputy_writes_in_the_owners_name_and_is_named() {
     }
     assert!(!sent[3].0.contains("\nSender") && !sent[3].1.contains("SENT-BY"));
 
-    // no meeting goes without a word, and the word says that it was private
+    // A meeting cannot disappear without a CANCEL, and the CANCEL keeps its CLASS.
     anna.keep("plain", "SUMMARY:Tea").await;
     let (plain, own) = (anna.path("calendar/plain.ics"), anna.path("calendar/own.ics"));
     for method in ["MOVE", "COPY"] {

@@ -1,4 +1,4 @@
-//! Folders of others, and published ones.
+//! Tests shared folders and published calendars.
 
 use posthouse_directory::{
     Access, Change, Deputy, Kind, Publication, ResourceInfo, Share, State, User,
@@ -48,7 +48,8 @@ async fn who_sees_when_i_am_busy_learns_nothing_else() {
     let rights = ben.find(&path, "0", "<current-user-privilege-set/>").await;
     assert!(rights.has("read-free-busy") && !rights.has("read") && !rights.has("bind"));
 
-    // what takes no time any more is gone for him; with other rights he begins anew
+    // A cancelled event is reported to Ben as removed. A change of his access invalidates his sync
+    // token.
     let token = &synced.all("sync-token")[0];
     anna.keep("secret-1", "STATUS:CANCELLED").await;
     let news = ben.sync(&path, token, "<getetag/>").await;

@@ -1,4 +1,4 @@
-//! The router in this process, over a real directory and store.
+//! An in-process DAV router, backed by a real directory and store.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub struct Site {
     pub domain: DomainId,
     pub anna: Person,
     pub ben: Person,
-    /// Has not signed on.
+    /// An unauthenticated client.
     pub stranger: Person,
     _node: Node,
     _folder: tempfile::TempDir,
@@ -58,7 +58,7 @@ impl Answer {
         self.headers.get(name).map_or("", |value| value.to_str().unwrap())
     }
 
-    /// Texts of all elements of this name.
+    /// Returns the text of all elements with this local name.
     pub fn all(&self, name: &str) -> Vec<String> {
         fn gather(element: &posthouse_dav::codec::Element, name: &str, found: &mut Vec<String>) {
             if element.name.parts().1 == name {
@@ -116,7 +116,7 @@ impl Site {
         Self::with(Environment::real()).await
     }
 
-    /// Returns a site on which everything happens in the same millisecond.
+    /// Returns a server on which everything happens in the same millisecond.
     pub async fn with_fixed_clock() -> Self {
         let env = Environment::real();
         let clock = Arc::new(FixedClock(env.clock.clone(), env.clock.now()));
@@ -192,20 +192,20 @@ impl Site {
         self.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
     }
 
-    /// The number of a usual folder.
+    /// Returns the ID of a default folder.
     pub async fn folder(&self, owner: AccountId, purpose: FolderUse) -> u64 {
         let all = self.stores.object_folders(MailboxId(owner.0), None).await.unwrap().unwrap();
         all.iter().find(|folder| folder.purpose == purpose).unwrap().id.0
     }
 
-    /// Gives Ben a right to Anna's calendar, and says where he finds it.
+    /// Sets Ben's access to Anna's calendar, and returns its path in Ben's home.
     pub async fn share(&self, access: Option<Access>) -> String {
         let folder = self.folder(self.anna.id, FolderUse::Calendar).await;
         self.change(Share::set(self.anna.id, folder, self.ben.id, access)).await;
         self.ben.path(&format!("shared-{folder}/"))
     }
 
-    /// All messages that wait to be sent: the head of each, and its event unfolded.
+    /// Returns all queued messages, each as its header section and its unfolded calendar part.
     pub async fn sent(&self) -> Vec<(String, String)> {
         let request = Request::Spool { after: SpoolId(0), limit: 1000, due: None };
         let Ok(Response::Spool(entries)) = self.stores.request_in(GroupId(1), request).await else {
@@ -225,7 +225,7 @@ impl Site {
 }
 
 impl Person {
-    /// Below the home of calendars.
+    /// Returns a path below the calendar home.
     pub fn path(&self, rest: &str) -> String {
         format!("/dav/cal/{}/{rest}", self.id.0)
     }
@@ -262,7 +262,7 @@ impl Person {
         self.send("PUT", path, &[], text).await
     }
 
-    /// Stores an event in the usual calendar.
+    /// Stores an event in the default calendar.
     pub async fn keep(&self, uid: &str, lines: &str) {
         let answer = self.put(&self.path(&format!("calendar/{uid}.ics")), &event(uid, lines)).await;
         assert!([201, 204].contains(&answer.status), "{answer:?}");
@@ -273,7 +273,7 @@ impl Person {
         self.send("PROPFIND", path, &[("depth", depth), ("brief", "t")], &body).await
     }
 
-    /// What the calendars in the home are called.
+    /// Returns the display names of the calendars in the home.
     pub async fn calendars(&self) -> Vec<String> {
         let mut names = self.find(&self.path(""), "1", "<displayname/>").await.all("displayname");
         names.retain(|name| !["anna", "ben", "Inbox", "Outbox"].contains(&name.as_str()));
@@ -300,7 +300,7 @@ pub fn query(data: &str, filter: &str) -> String {
     )
 }
 
-/// An event of an hour; on a morning far ahead, unless the lines say when.
+/// Returns a one-hour event, which starts on a morning in 2090 unless `lines` has a DTSTART.
 pub fn event(uid: &str, lines: &str) -> String {
     let start = if lines.contains("DTSTART") { "" } else { "DTSTART:20900102T090000Z\r\n" };
     format!(
@@ -310,7 +310,7 @@ pub fn event(uid: &str, lines: &str) -> String {
     )
 }
 
-/// Lines of a meeting with one guest.
+/// Returns the properties of a meeting with one attendee.
 pub fn meeting(organizer: &str, guest: &str, answer: &str) -> String {
     format!(
         "ORGANIZER:mailto:{organizer}@example.test\nATTENDEE;PARTSTAT={answer}:mailto:{guest}@example.test"

@@ -1,4 +1,4 @@
-//! What devices ask all day.
+//! Tests the routine requests of synchronising clients.
 
 use posthouse_directory::{Access, Change, Kind, State, User};
 

@@ -1,5 +1,6 @@
-//! What administrators of one domain must not reach by way of accounts that they may change: the mail of those above them, and
-//! rights for other domains.
+//! Guards against privilege escalation by domain administrators. They must not use the accounts
+//! that they manage to receive the mail of higher administrators, or to grant rights in other
+//! domains.
 
 use std::collections::HashSet;
 
@@ -8,7 +9,8 @@ use posthouse_directory::{Account, AccountId, DomainId, Kind, MailLimits, Rights
 use super::accounts::{effective_rights, groups_above};
 use crate::{Caller, Context, Problem};
 
-/// Refuses a name or an address that somebody above the caller gets mail by: aliases go before users, and groups get mail beside them.
+/// Rejects a name or address at which a higher administrator receives mail. Aliases take precedence
+/// over users, and a group receives mail alongside a user with the same address.
 pub(super) fn mail_stays(
     context: &Context,
     caller: &Caller,
@@ -37,8 +39,8 @@ pub(super) fn mail_stays(
     Ok(())
 }
 
-/// Refuses a change of a group by which somebody of another domain would get rights or limits: by its own, or by those of groups
-/// that it is in.
+/// Rejects a group change that would give rights or limits to an account of another domain, either
+/// from the group itself or from a group that contains it.
 pub(super) fn rights_stay_within(
     context: &Context,
     caller: &Caller,
@@ -63,7 +65,8 @@ pub(super) fn rights_stay_within(
     }
 }
 
-/// Refuses to change what the members of a group get by it if some are of another domain.
+/// Fails if the group has members in another domain. It guards changes to what the group confers on
+/// its members.
 pub(super) fn gifts_stay_within(
     context: &Context,
     caller: &Caller,
@@ -82,7 +85,7 @@ fn foreign_members() -> Problem {
     )
 }
 
-/// Whether members get anything by a group: rights, or limits of their mail, or its addresses to send from.
+/// Returns whether the group confers rights, mail limits or send-as permission on its members.
 fn gives(context: &Context, group: &Account) -> bool {
     let rights = match &group.kind {
         Kind::Group(info) => info.rights,
@@ -93,7 +96,7 @@ fn gives(context: &Context, group: &Account) -> bool {
         || context.directory.send_as(group.id) != SendAs::default()
 }
 
-/// Members of other domains, nested ones too.
+/// Returns the direct and nested members that belong to other domains.
 fn foreigners(context: &Context, own: DomainId, group: &Account) -> HashSet<AccountId> {
     let (mut seen, mut foreign) = (HashSet::new(), HashSet::new());
     let mut open = match &group.kind {

@@ -1,4 +1,4 @@
-//! What users, groups, aliases and contacts have in common.
+//! Code shared by users, groups, aliases and contacts.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -14,18 +14,18 @@ use uuid::Uuid;
 use super::above;
 use crate::{Caller, Context, Problem, validate};
 
-/// What an account may administer.
+/// The administrative rights of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RightsName {
-    /// Nothing.
+    /// No administrative rights.
     #[default]
     None,
-    /// Accounts of the own domain.
+    /// Manages the accounts of the account's own domain.
     OwnDomain,
-    /// Everything, reading only.
+    /// Reads everything.
     ReadOnly,
-    /// Everything.
+    /// Reads and changes everything.
     Full,
 }
 
@@ -51,25 +51,25 @@ impl From<RightsName> for Rights {
     }
 }
 
-/// Which page of a list.
+/// Paging, filtering and sorting of a list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Page {
-    /// Only names, display names and addresses that contain this, without case.
+    /// Matches names, display names and addresses that contain this text, ignoring case.
     #[serde(default)]
     search: String,
-    /// Only of this domain.
+    /// Restricts the list to this domain.
     domain: Option<Uuid>,
-    /// Skip so many.
+    /// The number of items to skip.
     #[serde(default)]
     offset: usize,
-    /// At most so many, up to 1,000.
+    /// The maximum number of items, up to 1,000.
     #[serde(default = "Page::default_limit")]
     limit: usize,
-    /// What the whole list is sorted by; login names if missing.
+    /// The sort key for the whole list. The default is the login name.
     #[param(inline)]
     sort: Option<super::order::SortBy>,
-    /// From the end, with `sort`.
+    /// Reverses the order given by `sort`.
     #[serde(default)]
     descending: bool,
 }
@@ -82,38 +82,38 @@ impl Page {
     }
 }
 
-/// What all accounts have in common.
+/// The fields common to all accounts.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AccountView {
-    /// Its id.
+    /// The account ID.
     pub(crate) id: Uuid,
-    /// Its domain.
+    /// The domain ID.
     pub(crate) domain: Uuid,
-    /// Name of its domain.
+    /// The domain name.
     pub(crate) domain_name: String,
-    /// Name in the domain: login name, group name, pattern of an alias.
+    /// The name within the domain: a login name, a group name or an alias pattern.
     pub(crate) name: String,
-    /// How it is shown.
+    /// The display name.
     pub(crate) display_name: String,
-    /// The address that is shown; empty if it has none.
+    /// The primary address; empty if the account has none.
     pub(crate) mail: String,
-    /// Further addresses: local parts in its domain, or full addresses.
+    /// Additional addresses: local parts in the account's domain, or full addresses.
     pub(crate) addresses: Vec<String>,
-    /// Whether it comes from an external directory and is changed there.
+    /// Whether the account comes from an external directory and is managed there.
     pub(crate) mapped: bool,
     /// Distinguished name in the external directory.
     pub(crate) dn: String,
-    /// Whether it may be used.
+    /// Whether the account is enabled.
     pub(crate) enabled: bool,
-    /// Why not.
+    /// The reason why the account is disabled.
     pub(crate) disabled_because: String,
-    /// Whether the address book shows it.
+    /// Whether the account appears in the address book.
     pub(crate) published: bool,
     /// Description for administrators.
     pub(crate) description: String,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub(crate) created: u64,
-    /// When it was last changed.
+    /// The time of the last change.
     pub(crate) changed: u64,
 }
 
@@ -152,33 +152,35 @@ impl AccountView {
     }
 }
 
-/// Empty for one that was removed.
+/// Returns the name of a domain, or an empty string if the domain was removed.
 pub(super) fn domain_name(context: &Context, id: DomainId) -> String {
     let found = context.directory.domains().into_iter().find(|domain| domain.id == id);
     found.map(|domain| domain.name.clone()).unwrap_or_default()
 }
 
-/// What can be set for every account.
+/// The fields that can be set on every account.
 #[derive(Clone, Default, Deserialize, ToSchema)]
 pub(crate) struct AccountInput {
-    /// Its domain; the primary one if missing. Cannot be changed later.
+    /// The domain ID. The default is the primary domain. It cannot be changed later.
     #[serde(default)]
     pub(crate) domain: Option<Uuid>,
-    /// Name in the domain.
+    /// The name within the domain.
     pub(crate) name: String,
-    /// How it is shown.
+    /// The display name.
     #[serde(default)]
     pub(crate) display_name: String,
-    /// Further addresses: local parts in its domain, or full addresses in our domains.
+    /// Additional addresses: local parts in the account's domain, or full addresses in local
+    /// domains.
     #[serde(default)]
     pub(crate) addresses: Vec<String>,
-    /// Whether the address book shows it; yes if missing.
+    /// Whether the account appears in the address book. The default is true.
     #[serde(default = "yes")]
     pub(crate) published: bool,
     /// Description for administrators.
     #[serde(default)]
     pub(crate) description: String,
-    /// `changed` of the account as it was when the change was begun; if it was changed since, nothing is done.
+    /// The account's `changed` value when it was read. The request is rejected if the account has
+    /// changed since then.
     #[serde(default)]
     pub(crate) changed: Option<u64>,
 }
@@ -187,7 +189,8 @@ const fn yes() -> bool {
     true
 }
 
-/// The accounts of a kind that the caller sees.
+/// Returns one page of the accounts of `kind` that are visible to the caller, and their total
+/// number.
 pub(crate) fn list(
     context: &Context,
     caller: &Caller,
@@ -197,7 +200,7 @@ pub(crate) fn list(
     list_some(context, caller, kind, page, Listing::default())
 }
 
-/// Of these, those that `which` leaves: what it says beyond the page counts.
+/// Works like [`list`], but also applies the criteria in `filter` that `page` does not set.
 pub(crate) fn list_some(
     context: &Context,
     caller: &Caller,
@@ -225,7 +228,7 @@ pub(crate) fn list_some(
     }
 }
 
-/// An account of a kind, if the caller sees it.
+/// Returns an account of `kind` if it is visible to the caller.
 pub(crate) fn find(
     context: &Context,
     caller: &Caller,
@@ -239,7 +242,7 @@ pub(crate) fn find(
         .ok_or_else(|| Problem::not_found(kind))
 }
 
-/// [`find`], refused if the account is above the caller.
+/// Works like [`find`], but fails if the account has higher rights than the caller.
 pub(crate) fn find_to_change(
     context: &Context,
     caller: &Caller,
@@ -251,17 +254,18 @@ pub(crate) fn find_to_change(
     Ok(account)
 }
 
-/// Refuses to put somebody into a group that gives more than the caller has.
+/// Fails if membership in the group confers higher rights than the caller has.
 pub(crate) fn may_join(context: &Context, caller: &Caller, group: &Account) -> Result<(), Problem> {
     caller.may_change(group, effective_rights(context, group))
 }
 
-/// What an account gives to whoever controls it. Who can choose the members of a group gets all that the groups above it
-/// give. Who may act as others opens the mailboxes of all domains, and who may search the archive their mail.
+/// Returns the rights that control of an account confers. Control of a group's membership confers
+/// the rights of all groups that contain it. Proxy authorisation and archive search count as full
+/// rights, because they expose the mail of all domains.
 pub(super) fn effective_rights(context: &Context, account: &Account) -> Rights {
     let (above, rights) = match account.kind {
         Kind::Group(_) => groups_above(context, account.id),
-        // A disabled group may be enabled again.
+        // Disabled groups count, because they can be enabled again.
         Kind::User(_) => {
             (groups_above(context, account.id).0, context.directory.rights(account.id))
         }
@@ -272,7 +276,8 @@ pub(super) fn effective_rights(context: &Context, account: &Account) -> Rights {
     if acts || searches { Rights::Full } else { rights }
 }
 
-/// An account and the groups that it is in, nested and disabled ones too, and what these groups give.
+/// Returns the account together with all groups that contain it, including nested and disabled
+/// ones, and the highest rights that these groups confer.
 pub(super) fn groups_above(context: &Context, account: AccountId) -> (HashSet<AccountId>, Rights) {
     let mut groups = Vec::new();
     loop {
@@ -316,7 +321,7 @@ pub(crate) const fn kind_name(kind: &Kind) -> &'static str {
     }
 }
 
-/// A new account, or a changed one.
+/// Validates the input and builds a new account, or an updated version of `before`.
 pub(crate) fn build(
     context: &Context,
     caller: &Caller,
@@ -357,7 +362,8 @@ pub(crate) fn build(
     Ok(account)
 }
 
-/// Addresses as they are stored. Local parts that are no names, such as `anna+shop`, get the domain.
+/// Returns addresses in their stored form. The domain is appended to local parts that are not valid
+/// names, such as `anna+shop`.
 pub(crate) fn written_out(
     context: &Context,
     domain: DomainId,
@@ -397,7 +403,7 @@ fn domain_for(
     Ok(domain)
 }
 
-/// An own-domain administrator does not give out addresses of other domains.
+/// Prevents a domain administrator from assigning addresses in other domains.
 fn addresses_within(context: &Context, own: DomainId, addresses: &[String]) -> Result<(), Problem> {
     let domains = context.directory.domains();
     let names: Vec<&str> = domains
@@ -419,7 +425,7 @@ fn addresses_within(context: &Context, own: DomainId, addresses: &[String]) -> R
     }
 }
 
-/// Refuses a change that was begun on an older state of the account.
+/// Rejects an update that is based on an outdated version of the account.
 pub(crate) fn unchanged_since(before: &Account, changed: Option<u64>) -> Result<(), Problem> {
     if changed.is_none_or(|changed| Timestamp(changed) == before.changed) {
         return Ok(());
@@ -427,7 +433,8 @@ pub(crate) fn unchanged_since(before: &Account, changed: Option<u64>) -> Result<
     Err(ChangeRefusal::ChangedMeanwhile.into())
 }
 
-/// What an external directory decides is not changed here: the next sync would undo it. Addresses may be added.
+/// Rejects changes to fields that an external directory manages, because the next sync would undo
+/// them. Addresses can be added.
 pub(super) fn mapped_stays(before: &Account, after: &Account) -> Result<(), Problem> {
     if before.origin == Origin::Local {
         return Ok(());
@@ -455,7 +462,8 @@ pub(crate) fn mapped(what: &str) -> Problem {
     .remedy("Change it there; it arrives here with the next sync.")
 }
 
-/// What gives an account these mail limits and says so in the audit log; nothing if it has them.
+/// Returns the changes that set an account's mail limits and write an audit entry. The list is
+/// empty if the limits are unchanged.
 pub(crate) fn limit_mail(context: &Context, account: &Account, limits: MailLimits) -> Vec<Change> {
     if context.directory.own_mail_limits(account.id) == limits {
         return Vec::new();
@@ -467,12 +475,13 @@ pub(crate) fn limit_mail(context: &Context, account: &Account, limits: MailLimit
     vec![limits.set(account.id), Change::Audit(text)]
 }
 
-/// Name and domain of an account, for the audit log.
+/// Returns `name@domain`, for the audit log.
 pub(super) fn qualified(context: &Context, account: &Account) -> String {
     format!("{}@{}", account.name, domain_name(context, account.domain))
 }
 
-/// What lets the members of a group send as it, or no longer, and says so in the audit log; nothing if that is so.
+/// Returns the changes that grant or revoke the members' permission to send as the group and write
+/// an audit entry. The list is empty if the permission is unchanged.
 pub(crate) fn let_send(context: &Context, group: &Account, wanted: SendAs) -> Vec<Change> {
     if context.directory.send_as(group.id) == wanted {
         return Vec::new();
@@ -483,7 +492,8 @@ pub(crate) fn let_send(context: &Context, group: &Account, wanted: SendAs) -> Ve
     vec![wanted.set(group.id), Change::Audit(text)]
 }
 
-/// A quota as somebody gives it: 0 is unlimited, and stays so where there is a default.
+/// Converts an entered quota to its stored form. 0 means unlimited, even when a default quota is
+/// configured.
 pub(crate) fn quota_bytes(context: &Context, given: u64) -> Option<u64> {
     match (given, context.directory.integer(key::QUOTA_BYTES)) {
         (0, 0) => None,
@@ -492,7 +502,7 @@ pub(crate) fn quota_bytes(context: &Context, given: u64) -> Option<u64> {
     }
 }
 
-/// Stores a changed account, unless somebody else has changed it since `before` was read.
+/// Stores an updated account, unless it has been modified since `before` was read.
 pub(crate) async fn replace(
     context: &Context,
     caller: &Caller,
@@ -502,7 +512,7 @@ pub(crate) async fn replace(
     replace_with(context, caller, before, account, Vec::new()).await
 }
 
-/// As [`replace`], with what belongs to the account, in one step.
+/// Works like [`replace`], and applies `extra_changes` atomically with the update.
 pub(crate) async fn replace_with(
     context: &Context,
     caller: &Caller,
@@ -514,15 +524,16 @@ pub(crate) async fn replace_with(
     store(context, caller, before.id, changes).await
 }
 
-/// What stores a changed account, and is refused as a whole if somebody else has changed it since `before` was read.
+/// Returns the changes that store an updated account. They are rejected as a whole if the account
+/// has been modified since `before` was read.
 pub(super) fn guarded(context: &Context, before: &Account, account: Account) -> Vec<Change> {
     let same = Change::Unchanged { account: before.id, changed: before.changed };
-    // nodes with an older program do not know it
+    // Nodes that run an older version do not support this precondition.
     let guard = context.directory.reaches(same.level()).then_some(same);
     guard.into_iter().chain([Change::PutAccount(Box::new(account))]).collect()
 }
 
-/// What puts accounts into a group and takes others out.
+/// Returns the change that adds and removes group members.
 pub(crate) fn edit_members(
     context: &Context,
     group: &Account,
@@ -534,11 +545,11 @@ pub(crate) fn edit_members(
     if context.directory.reaches(change.level()) {
         return change;
     }
-    // nodes with an older program know only the group as a whole
+    // Nodes that run an older version can only replace the whole group.
     Change::PutAccount(Box::new(with_members(group, add, remove)))
 }
 
-/// The group as it will be.
+/// Returns a copy of the group with the membership changes applied.
 pub(crate) fn with_members(group: &Account, add: &[AccountId], remove: &[AccountId]) -> Account {
     let mut group = group.clone();
     if let Kind::Group(info) = &mut group.kind {
@@ -556,7 +567,7 @@ pub(crate) async fn put(
     put_with(context, caller, account, Vec::new()).await
 }
 
-/// Stores an account and what belongs to it, in one step.
+/// Stores an account and applies `extra_changes` atomically with it.
 pub(crate) async fn put_with(
     context: &Context,
     caller: &Caller,
@@ -578,7 +589,6 @@ async fn store(
     context.directory.account(id).ok_or_else(|| Problem::not_found("account"))
 }
 
-/// Removes an account.
 pub(crate) async fn remove(
     context: &Context,
     caller: &Caller,
@@ -589,7 +599,7 @@ pub(crate) async fn remove(
     Ok(())
 }
 
-/// What the address book shows of a person.
+/// A person's details in the address book.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub(crate) struct PersonView {
@@ -611,7 +621,7 @@ pub(crate) struct PersonView {
     mobile: String,
     /// Fax.
     fax: String,
-    /// Telephone at home.
+    /// Home telephone.
     home_phone: String,
     /// Street, city, postal code, country.
     postal_address: String,

@@ -1,4 +1,4 @@
-//! Aliases.
+//! Alias endpoints.
 
 use std::sync::Arc;
 
@@ -23,27 +23,28 @@ use crate::{
 pub(crate) struct AliasView {
     #[serde(flatten)]
     account: AccountView,
-    /// Where mail goes: full addresses, or names in the domain of the alias.
+    /// The delivery targets: full addresses, or names in the alias's domain.
     targets: Vec<String>,
-    /// Those of them that nobody has, such as users who were removed.
+    /// The targets that do not exist, such as removed users.
     dead_targets: Vec<DeadTarget>,
 }
 
-/// An address of ours that nobody has.
+/// A local address that belongs to no account.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct DeadTarget {
     /// The address.
     address: String,
-    /// What is known of it, in words.
+    /// An explanation of why the address does not exist.
     why: &'static str,
-    /// The kept mailbox of the user who had it.
+    /// The retained mailbox of the user who had the address.
     pub(super) kept_mailbox: Option<Uuid>,
     /// When that user was removed, in milliseconds since the Unix epoch.
     removed: Option<u64>,
 }
 
 impl DeadTarget {
-    /// `None` if somebody has the address, or the caller does not see its domain.
+    /// Returns `None` if the address belongs to an account or its domain is not visible to the
+    /// caller.
     pub(super) fn of(former: &Former<'_>, caller: &Caller, address: String) -> Option<Self> {
         let end = former.dead_end(&address).filter(|end| caller.sees(end.domain))?;
         let (kept_mailbox, removed) = end.kept.map(|(id, at)| (id.0, at.0)).unzip();
@@ -54,18 +55,18 @@ impl DeadTarget {
 /// A page of aliases.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AliasPage {
-    /// The page.
+    /// The aliases on this page.
     items: Vec<AliasView>,
-    /// How many there are in all.
+    /// The total number of aliases.
     total: usize,
 }
 
-/// An alias to make or to change.
+/// An alias to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AliasInput {
     #[serde(flatten)]
     account: AccountInput,
-    /// Where mail goes: full addresses, or names in the domain of the alias.
+    /// The delivery targets: full addresses, or names in the alias's domain.
     targets: Vec<String>,
 }
 
@@ -100,7 +101,7 @@ fn kind(
     }))
 }
 
-/// Targets as they are stored, if the caller may name them.
+/// Checks that the caller may use the targets and returns them in their stored form.
 pub(super) fn targets(
     context: &Context,
     caller: &Caller,
@@ -124,8 +125,8 @@ pub(super) fn targets(
     Ok(targets)
 }
 
-/// Whether this is a list of a domain that is none of the caller's, and not open to everybody. Whatever leads there has no rule of its own
-/// about who may write to it.
+/// Returns whether `address` is a list with sender restrictions in a domain that the caller does
+/// not manage. An alias or forward to such a list would not enforce those restrictions.
 pub(super) fn is_closed_elsewhere(context: &Context, caller: &Caller, address: &str) -> bool {
     let closed = context.directory.closed_to(address, None);
     let list = closed.and_then(|list| context.directory.account(list));
@@ -146,7 +147,7 @@ pub(crate) async fn list_aliases(
     Json(AliasPage { items, total })
 }
 
-/// One alias.
+/// Returns an alias.
 #[utoipa::path(get, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
     responses((status = 200, body = AliasView)))]
 pub(crate) async fn get_alias(
@@ -158,7 +159,7 @@ pub(crate) async fn get_alias(
     Ok(Json(AliasView::one(&context, &caller, &account)))
 }
 
-/// Makes an alias.
+/// Creates an alias.
 #[utoipa::path(post, path = "/aliases", tag = "aliases", request_body = AliasInput,
     responses((status = 201, body = AliasView)))]
 pub(crate) async fn create_alias(
@@ -173,7 +174,7 @@ pub(crate) async fn create_alias(
     Ok((StatusCode::CREATED, Json(AliasView::one(&context, &caller, &account))))
 }
 
-/// Changes an alias.
+/// Updates an alias.
 #[utoipa::path(put, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
     request_body = AliasInput, responses((status = 200, body = AliasView)))]
 pub(crate) async fn update_alias(

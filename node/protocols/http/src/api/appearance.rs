@@ -1,4 +1,4 @@
-//! What the pages for mail look like and what users may do there: for each domain, and for all.
+//! Webmail branding and user permissions, per domain and globally.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -11,62 +11,64 @@ use uuid::Uuid;
 use super::{domains, logos, relay::keep};
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// Most links.
 const MAX_LINKS: usize = 8;
-/// Most host names of a domain.
+/// The maximum number of host names per domain.
 const MAX_HOSTS: usize = 32;
-/// Least contrast of text and its ground (WCAG 2.2, 1.4.3).
+/// The minimum contrast ratio between text and its background (WCAG 2.2, 1.4.3).
 const CONTRAST: f64 = 4.5;
-/// How links may begin: others run scripts or open files.
+/// The allowed link schemes. Other schemes can run scripts or open files.
 const SCHEMES: [&str; 4] = ["https://", "http://", "mailto:", "tel:"];
-/// Longest time that can be set for sessions, in seconds.
+/// The longest session lifetime or idle timeout that can be configured.
 const MONTH: u64 = 2_592_000;
 
-/// What is set for a domain, or for all. What a domain leaves out is taken from what is set for all.
+/// The appearance settings of a domain, or the global ones. A domain inherits the global value of
+/// any field that it omits.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct AppearanceForm {
-    /// Stands where the product's name would.
+    /// The name that is shown instead of the product name.
     name: Option<String>,
-    /// The main colour, `#rrggbb`; white text on it must be legible (4.5:1).
+    /// The primary colour, as `#rrggbb`. White text on it must have a contrast ratio of at least
+    /// 4.5:1.
     colour: Option<String>,
-    /// Where the logo is fetched. It is set by an operation of its own.
+    /// The URL of the logo. The logo is set by a separate operation.
     logo: Option<String>,
-    /// Up to 8 links on the sign-on page and in the menu.
+    /// Up to 8 links for the sign-in page and the menu.
     links: Option<Vec<AppearanceLink>>,
-    /// A line on the sign-on page.
+    /// A notice for the sign-in page.
     notice: Option<String>,
-    /// Host names whose sign-on page is this domain's. Only full administrators change them.
+    /// The host names that show this domain's sign-in page. Only full administrators can change
+    /// them.
     hosts: Vec<String>,
-    /// Language of those whose browser asks for none that there is, such as `de`.
+    /// The language to use when the browser requests no supported one, such as `de`.
     language: Option<String>,
-    /// Whether mail is shown in conversations to those who have not chosen.
+    /// Whether mail is grouped into conversations by default.
     conversations: Option<bool>,
-    /// Whether users' mail rules are taken and run. Out-of-office replies always are.
+    /// Whether users' mail rules are accepted and run. Out-of-office replies are always allowed.
     rules: Option<bool>,
-    /// Whether their rules may pass mail on to other servers.
+    /// Whether users' rules may forward mail to external addresses.
     forward_outside: Option<bool>,
-    /// Whether they may see pictures that mail names at other servers.
+    /// Whether users may load remote images in messages.
     remote_pictures: Option<bool>,
-    /// Whether browsers may keep mail.
+    /// Whether browsers may store mail for offline use.
     offline: Option<bool>,
-    /// Largest file that is attached on the pages.
+    /// The maximum size of an attachment in webmail.
     max_attachment_bytes: Option<u64>,
-    /// Signature of those who have none.
+    /// The default signature.
     signature: Option<String>,
-    /// Longest session, if that is shorter than `http.session_seconds`.
+    /// The maximum session lifetime. It applies if it is shorter than `http.session_seconds`.
     session_seconds: Option<u64>,
-    /// Longest time without a key or a click, if that is shorter than `http.idle_seconds`.
+    /// The idle timeout. It applies if it is shorter than `http.idle_seconds`.
     idle_seconds: Option<u64>,
 }
 
-/// A link to the help desk, the imprint and the like.
+/// A link, for example to the help desk or the legal notice.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AppearanceLink {
-    /// What is shown.
+    /// The link text.
     label: String,
-    /// Where it leads: `https://`, `http://`, `mailto:` or `tel:`.
+    /// The target, which starts with `https://`, `http://`, `mailto:` or `tel:`.
     url: String,
 }
 
@@ -116,7 +118,7 @@ impl AppearanceForm {
     }
 }
 
-/// An empty text is none.
+/// Validates an optional string. A blank string counts as absent.
 fn given(
     text: Option<String>,
     check: impl Fn(&str) -> Result<String, Problem>,
@@ -146,7 +148,7 @@ fn colour(text: &str) -> Result<String, Problem> {
     let Some(number) = digits.and_then(|digits| u32::from_str_radix(digits, 16).ok()) else {
         return Err(Problem::invalid("colour", "a colour is written as #1d5888"));
     };
-    // relative luminance, as WCAG defines it
+    // Compute the relative luminance as WCAG defines it.
     let light = |part: u8| match f64::from(part) / 255.0 {
         part if part <= 0.04045 => part / 12.92,
         part => ((part + 0.055) / 1.055).powf(2.4),
@@ -204,10 +206,10 @@ fn hosts(hosts: &[String]) -> Result<Vec<String>, Problem> {
     validate::lines("hosts", hosts)?.iter().map(checked).collect()
 }
 
-/// A domain, or all.
+/// The scope of appearance settings: one domain or all domains.
 pub(super) struct Whose {
     pub(super) domain: Option<DomainId>,
-    /// For the audit log.
+    /// The name of the scope in the audit log.
     pub(super) name: String,
 }
 
@@ -222,7 +224,8 @@ impl Whose {
     }
 }
 
-/// The administrator of one domain takes nobody's sign-on page, and allows nothing that is forbidden for all.
+/// Prevents a domain administrator from changing host names, which could take over another sign-in
+/// page, and from allowing what is forbidden globally.
 fn check_reach(context: &Context, before: &Appearance, look: &Appearance) -> Result<(), Problem> {
     if look.hosts != before.hosts {
         return Err(Problem::forbidden("only full administrators change host names").field("hosts"));
@@ -263,13 +266,13 @@ async fn set(
     Ok(Json(look.into()))
 }
 
-/// What holds for all domains that have nothing of their own.
+/// Returns the global appearance settings, which domains inherit.
 #[utoipa::path(get, path = "/appearance", tag = "appearance", responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn get_appearance(State(context): State<Arc<Context>>) -> Json<AppearanceForm> {
     Json(context.directory.appearance_set(None).into())
 }
 
-/// Replaces what holds for all domains that have nothing of their own.
+/// Replaces the global appearance settings, which domains inherit.
 #[utoipa::path(put, path = "/appearance", tag = "appearance", request_body = AppearanceForm,
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_appearance(
@@ -280,7 +283,7 @@ pub(crate) async fn put_appearance(
     set(&context, caller, Whose::all(), form).await
 }
 
-/// What is set for a domain.
+/// Returns the appearance settings of a domain.
 #[utoipa::path(get, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn get_domain_appearance(
@@ -292,7 +295,7 @@ pub(crate) async fn get_domain_appearance(
     Ok(Json(context.directory.appearance_set(whose.domain).into()))
 }
 
-/// Replaces what is set for a domain.
+/// Replaces the appearance settings of a domain.
 #[utoipa::path(put, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
     request_body = AppearanceForm, responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_domain_appearance(

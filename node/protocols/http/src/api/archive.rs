@@ -1,4 +1,5 @@
-//! The archive for administrators: rules, holds, who may search, and whether it is unchanged. None of this shows mail.
+//! Archive administration: rules, holds, search rights and integrity checks. None of these
+//! endpoints exposes mail.
 
 mod rules;
 mod search;
@@ -46,28 +47,29 @@ impl From<ArchiveError> for Problem {
     }
 }
 
-/// The mail that one store has accepted in one month.
+/// The mail that one store accepted in one month.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ArchiveVolume {
-    /// Its id, as the audit log has it.
+    /// The volume ID, as it appears in the audit log.
     id: String,
-    /// Such as `2026-12`.
+    /// The month, such as `2026-12`.
     month: String,
-    /// Where it is; none if it was sealed and no store has it.
+    /// The store that holds the volume; null if the volume was sealed and no store has it.
     store: Option<u64>,
-    /// Messages in it.
+    /// The number of messages.
     messages: u32,
-    /// Sum of their sizes. Bytes that a mailbox of the same store has too are stored once.
+    /// The total size of the messages. Content that is also in a mailbox of the same store is
+    /// stored only once.
     bytes: u64,
-    /// Messages that retention has erased.
+    /// The number of messages erased by retention.
     erased: u64,
-    /// Its last seal.
+    /// The latest seal.
     seal: Option<Seal>,
-    /// What was found wrong when it was to be sealed.
+    /// The problem that was found when the volume was due to be sealed.
     problem: String,
 }
 
-/// Lists the volumes of the archive, the newest first.
+/// Lists the archive volumes, newest first.
 #[utoipa::path(get, path = "/archive/volumes", tag = "archive", responses((status = 200, body = [ArchiveVolume])))]
 pub(crate) async fn list_volumes(
     State(context): State<Arc<Context>>,
@@ -95,17 +97,17 @@ pub(crate) async fn list_volumes(
     Ok(Json(ids.into_iter().rev().map(view).collect()))
 }
 
-/// Which part of a check.
+/// The part of a volume to verify.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct CheckPart {
-    /// `next` of the part before; left out: the first part.
+    /// The `next` value of the previous response. Omit it for the first part.
     after: Option<u32>,
-    /// A seal that was kept elsewhere and must still hold: the number of its record, a colon, its hash.
+    /// An externally stored seal that must still be valid: its record number, a colon and its hash.
     seal: Option<String>,
 }
 
-/// Checks a part of a volume: its chain and seals first, then its messages.
+/// Verifies part of a volume: first its hash chain and seals, then its messages.
 #[utoipa::path(get, path = "/archive/volumes/{id}/check", tag = "archive", params(("id" = String, Path), CheckPart),
     responses((status = 200, body = Verified)))]
 pub(crate) async fn check_volume(
@@ -123,24 +125,24 @@ pub(crate) async fn check_volume(
     Ok(Json(archive(&context).verify(MailboxId(id), after, kept.as_slice()).await?))
 }
 
-/// Mail that must not be erased.
+/// A hold, which protects mail from being erased.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct HoldView {
-    /// Its id.
+    /// The hold ID.
     id: Uuid,
-    /// Whose mail; none: everybody's.
+    /// The address whose mail is held; null for all mail.
     address: Option<String>,
-    /// Whether a mailbox is held too.
+    /// Whether the hold also covers a mailbox.
     mailbox: bool,
-    /// Mail from this time on, in milliseconds since the Unix epoch.
+    /// The start of the period covered, in milliseconds since the Unix epoch.
     since: Option<u64>,
-    /// Mail before this time.
+    /// The end of the period covered (exclusive).
     before: Option<u64>,
-    /// Why.
+    /// The reason for the hold.
     reason: String,
-    /// Who has placed it.
+    /// The administrator who placed the hold.
     by: String,
-    /// When.
+    /// When the hold was placed.
     at: u64,
 }
 
@@ -148,13 +150,14 @@ pub(crate) struct HoldView {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HoldInput {
-    /// An address here or outside, or `*` for everybody. That of a user or a kept mailbox holds all of the person's mail.
+    /// A local or external address, or `*` for all mail. The address of a user or a retained
+    /// mailbox covers all of that person's mail.
     address: String,
-    /// Mail from this time on, in milliseconds since the Unix epoch.
+    /// The start of the period covered, in milliseconds since the Unix epoch.
     since: Option<u64>,
-    /// Mail before this time.
+    /// The end of the period covered (exclusive).
     before: Option<u64>,
-    /// Why.
+    /// The reason for the hold.
     reason: String,
 }
 
@@ -171,7 +174,7 @@ fn hold_in_words(hold: &Hold) -> String {
     format!("the mail of {whose}{} ({:?})", times.collect::<String>(), hold.reason)
 }
 
-/// An address in lower case.
+/// Validates an address and returns it in lower case.
 fn address(text: &str) -> Result<String, Problem> {
     let address = validate::line("address", text)?.to_lowercase();
     match address.rsplit_once('@') {
@@ -186,7 +189,8 @@ pub(crate) async fn list_holds(State(context): State<Arc<Context>>) -> Json<Vec<
     Json(posthouse_archive::holds(&context.directory).into_iter().map(hold_view).collect())
 }
 
-/// Places a hold: retention, clean-out and the bin erase nothing of what it covers.
+/// Places a hold. Mail that it covers is not erased by archive retention, by retention policies or
+/// from recoverable items.
 #[utoipa::path(post, path = "/archive/holds", tag = "archive", request_body = HoldInput,
     responses((status = 201, body = HoldView)))]
 pub(crate) async fn place_hold(
@@ -223,7 +227,7 @@ pub(crate) async fn place_hold(
     Ok((StatusCode::CREATED, Json(hold_view((id, hold)))))
 }
 
-/// Lifts a hold. What has had its time is erased within hours.
+/// Lifts a hold. Mail whose retention period has expired is erased within hours.
 #[utoipa::path(delete, path = "/archive/holds/{id}", tag = "archive", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Lifted")))]
 pub(crate) async fn lift_hold(
@@ -239,24 +243,24 @@ pub(crate) async fn lift_hold(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Somebody who may search the archive.
+/// A user who may search the archive.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SearcherView {
-    /// The user.
+    /// The user ID.
     id: Uuid,
-    /// Name and domain.
+    /// The user's name and domain.
     user: String,
-    /// Only mail of these domains; empty: of all.
+    /// The domains whose mail the user may search; empty for all domains.
     domains: Vec<String>,
 }
 
-/// Who gets the right to search.
+/// A grant of the right to search the archive.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SearcherInput {
     /// Login name or address.
     user: String,
-    /// Only mail of these domains, by name; empty: of all.
+    /// The names of the domains whose mail the user may search; empty for all domains.
     #[serde(default)]
     domains: Vec<String>,
 }
@@ -274,7 +278,7 @@ fn user_named(context: &Context, field: &str, name: &str) -> Result<AccountId, P
     user.ok_or_else(|| Problem::invalid(field, "there is no such user"))
 }
 
-/// Lists who may search the archive.
+/// Lists the users who may search the archive.
 #[utoipa::path(get, path = "/archive/searchers", tag = "archive", responses((status = 200, body = [SearcherView])))]
 pub(crate) async fn list_searchers(State(context): State<Arc<Context>>) -> Json<Vec<SearcherView>> {
     let all = Right::all(&context.directory).into_iter();
@@ -302,7 +306,7 @@ pub(crate) async fn grant_search(
     Ok(Json(view))
 }
 
-/// Takes the right to search back.
+/// Revokes a user's right to search the archive.
 #[utoipa::path(delete, path = "/archive/searchers/{id}", tag = "archive", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_search(

@@ -1,4 +1,4 @@
-//! The audit log.
+//! The audit log endpoint.
 
 use std::{cell::RefCell, collections::HashMap, sync::Arc};
 
@@ -9,16 +9,16 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{Context, Problem, problem::Params, validate};
 
-/// Which part of the log.
+/// The part of the audit log to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct AuditPage {
-    /// Only lines below this sequence number.
+    /// Returns only entries with a lower sequence number.
     before: Option<u64>,
-    /// Only lines in which this stands, or whose author's address has it, without case.
+    /// Matches entries whose text or actor contains this text, ignoring case.
     #[serde(default)]
     search: String,
-    /// At most so many, up to 500.
+    /// The maximum number of entries, up to 500.
     #[serde(default = "AuditPage::default_limit")]
     limit: usize,
 }
@@ -31,20 +31,20 @@ impl AuditPage {
     }
 }
 
-/// A line of the audit log.
+/// An audit log entry.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AuditLine {
-    /// Ascending.
+    /// The sequence number, which increases with each entry.
     sequence: u64,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the entry, in milliseconds since the Unix epoch.
     at: u64,
-    /// By whom: an address, or what the node did by itself.
+    /// The actor: an address, or the name of an automatic task.
     who: String,
-    /// What.
+    /// The description of the action.
     text: String,
 }
 
-/// Lists changes, newest first.
+/// Lists audit log entries, newest first.
 #[utoipa::path(get, path = "/audit", tag = "audit", params(AuditPage),
     responses((status = 200, body = Vec<AuditLine>)))]
 pub(crate) async fn list_audit(
@@ -53,7 +53,7 @@ pub(crate) async fn list_audit(
 ) -> Result<Json<Vec<AuditLine>>, Problem> {
     let search = page.search.trim().chars().take(validate::LINE).collect::<String>().to_lowercase();
     let asked = context.clone();
-    // few write most of a million lines
+    // Cache the match per account, because a few actors write most of up to a million entries.
     let authors = RefCell::new(HashMap::new());
     let is_by = move |actor: &Actor, search: &str| {
         let named = || who(&asked, actor).to_lowercase().contains(search);

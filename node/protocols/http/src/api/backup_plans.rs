@@ -1,4 +1,4 @@
-//! Plans for backups, and their restore points.
+//! Backup plans and their restore points.
 
 use std::sync::Arc;
 
@@ -13,17 +13,17 @@ use crate::{Caller, Context, Input, Problem, problem::At};
 
 type Answer<T> = Result<Json<T>, Problem>;
 
-/// All plans.
+/// All backup plans.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BackupPlans {
-    /// By name.
+    /// The plans, sorted by name.
     items: Vec<PlanView>,
 }
 
 /// The restore points of a plan.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RestorePoints {
-    /// The newest first.
+    /// The restore points, newest first.
     items: Vec<PointInfo>,
 }
 
@@ -61,13 +61,14 @@ impl From<BackupError> for Problem {
     }
 }
 
-/// All plans for backups, and how they have fared.
+/// Lists the backup plans with their latest results.
 #[utoipa::path(get, path = "/backup-plans", tag = "backups", responses((status = 200, body = BackupPlans)))]
 pub(crate) async fn list_backup_plans(State(context): State<Arc<Context>>) -> Json<BackupPlans> {
     Json(BackupPlans { items: context.plans().list() })
 }
 
-/// Makes a plan. Its place is tried; where backups lie already, the passphrase must be theirs, and they can be restored.
+/// Creates a backup plan and tests its backup target. If the target already contains backups, the
+/// passphrase must match theirs, and they can then be restored.
 #[utoipa::path(post, path = "/backup-plans", tag = "backups", request_body = PlanInput,
     responses((status = 201, body = PlanView)))]
 pub(crate) async fn create_backup_plan(
@@ -78,7 +79,7 @@ pub(crate) async fn create_backup_plan(
     Ok((StatusCode::CREATED, Json(context.plans().save(caller.actor, None, input).await?)))
 }
 
-/// One plan, with what it is doing.
+/// Returns a backup plan and its current activity.
 #[utoipa::path(get, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn get_backup_plan(
@@ -88,7 +89,7 @@ pub(crate) async fn get_backup_plan(
     Ok(Json(context.plans().view(id)?))
 }
 
-/// Changes a plan. To pause it, or to give it another place, stops what it is doing.
+/// Updates a backup plan. Pausing the plan or changing its backup target stops its running job.
 #[utoipa::path(put, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     request_body = PlanInput, responses((status = 200, body = PlanView)))]
 pub(crate) async fn change_backup_plan(
@@ -100,7 +101,8 @@ pub(crate) async fn change_backup_plan(
     Ok(Json(context.plans().save(caller.actor, Some(id), input).await?))
 }
 
-/// Removes a plan. Its backups stay at their place, and the passphrase opens them.
+/// Removes a backup plan. Its backups stay on the backup target and can be opened with the
+/// passphrase.
 #[utoipa::path(delete, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_backup_plan(
@@ -112,7 +114,7 @@ pub(crate) async fn remove_backup_plan(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Asks for a backup now. It is over when `asked` of the plan no longer names it.
+/// Requests a backup now. The backup has finished when the plan's `asked` field stops listing it.
 #[utoipa::path(post, path = "/backup-plans/{id}/runs", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn run_backup_plan(
@@ -123,7 +125,8 @@ pub(crate) async fn run_backup_plan(
     Ok(Json(context.plans().ask(caller.actor, id, Job::Backup).await?))
 }
 
-/// Asks that the newest point be restored on trial and compared. It is over when `asked` of the plan no longer names it.
+/// Requests a restore test, which restores and verifies the newest restore point. The test has
+/// finished when the plan's `asked` field stops listing it.
 #[utoipa::path(post, path = "/backup-plans/{id}/rehearsals", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn rehearse_backup_plan(
@@ -134,7 +137,7 @@ pub(crate) async fn rehearse_backup_plan(
     Ok(Json(context.plans().ask(caller.actor, id, Job::Rehearsal).await?))
 }
 
-/// Lets this cluster write to the place from now on, instead of the one that did.
+/// Makes this cluster the one that writes to the backup target, in place of the previous cluster.
 #[utoipa::path(post, path = "/backup-plans/{id}/take-over", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn take_backup_plan_over(
@@ -145,7 +148,7 @@ pub(crate) async fn take_backup_plan_over(
     Ok(Json(context.plans().take_over(caller.actor, id).await?))
 }
 
-/// The restore points that the place of a plan has.
+/// Lists the restore points on a plan's backup target.
 #[utoipa::path(get, path = "/backup-plans/{id}/points", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestorePoints)))]
 pub(crate) async fn list_restore_points(

@@ -1,4 +1,4 @@
-//! Backups: one is asked for with a passphrase, and then taken as a file.
+//! Backup downloads. A client requests a backup with a passphrase and then downloads it as a file.
 
 use std::{io, sync::Arc};
 
@@ -17,41 +17,43 @@ use zeroize::Zeroizing;
 
 use crate::{Caller, Context, Input, LastBackup, Problem, WantedBackup, problem::At};
 
-/// How a backup is encrypted.
+/// A request for an encrypted backup file.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BackupInput {
-    /// Opens the backup. It is kept nowhere: without it the backup is worth nothing.
+    /// The passphrase that decrypts the backup. It is not stored, and the backup cannot be restored
+    /// without it.
     passphrase: String,
-    /// With `point`: the file is made of a restore point of this plan instead of the present.
+    /// With `point`, builds the file from a restore point of this plan instead of from the current
+    /// data.
     #[serde(default)]
     plan: Option<Uuid>,
-    /// That point.
+    /// The restore point of `plan`.
     #[serde(default)]
     point: Option<u64>,
 }
 
-/// A backup that can be taken.
+/// A backup that is ready for download.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ReadyBackup {
-    /// Its number in `/backups/{id}`: works once, within a minute, on the node that gave it.
+    /// The ID for `/backups/{id}`. It is valid once, for one minute, on the node that issued it.
     id: Uuid,
 }
 
-/// What is known of backups.
+/// The status of backup downloads.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BackupStatus {
-    /// The last one that was taken to its end.
+    /// The last backup that was downloaded completely.
     last: Option<LastBackup>,
 }
 
-/// When the last backup was taken, and what was in it.
+/// Returns the time and contents of the last backup.
 #[utoipa::path(get, path = "/backups", tag = "backups", responses((status = 200, body = BackupStatus)))]
 pub(crate) async fn backup_status(State(context): State<Arc<Context>>) -> Json<BackupStatus> {
     Json(BackupStatus { last: context.backups.control.last() })
 }
 
-/// Asks for a backup of the whole domain.
+/// Requests a backup of the whole domain.
 #[utoipa::path(post, path = "/backups", tag = "backups", request_body = BackupInput,
     responses((status = 201, body = ReadyBackup)))]
 pub(crate) async fn prepare_backup(
@@ -75,7 +77,8 @@ pub(crate) async fn prepare_backup(
     Ok((StatusCode::CREATED, Json(ReadyBackup { id })))
 }
 
-/// Makes the backup that was asked for, while it is taken. One that breaks off has no end, and says so when it is looked at.
+/// Downloads a requested backup, which is generated as it is streamed. An interrupted download has
+/// no end marker and is reported as incomplete when it is inspected.
 #[utoipa::path(get, path = "/backups/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 pub(crate) async fn take_backup(
@@ -95,13 +98,13 @@ pub(crate) async fn take_backup(
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
-        // what is encrypted cannot be made smaller
+        // Encrypted data does not compress.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
     Ok((headers, Body::from_stream(pieces)).into_response())
 }
 
-/// Such as `example.test-2026-12-23.posthouse`.
+/// Returns a file name such as `example.test-2026-12-23.posthouse`.
 fn file_name(context: &Context, seconds: u64) -> String {
     let day = OffsetDateTime::from_unix_timestamp(i64::try_from(seconds).unwrap_or(0)).ok();
     let day = day.and_then(|now| now.format(format_description!("[year]-[month]-[day]")).ok());

@@ -1,4 +1,5 @@
-//! The bin of a mailbox, and the trail of who moved or deleted there.
+//! Endpoints for recoverable items and for the mailbox audit log, which records moves and
+//! deletions.
 
 mod types;
 mod work;
@@ -17,7 +18,7 @@ use crate::{
     problem::{At, Params},
 };
 
-/// What was deleted in the caller's mailbox.
+/// Lists the recoverable items in the caller's mailbox.
 #[utoipa::path(get, path = "/session/bin", tag = "session", params(BinQuery),
     responses((status = 200, body = BinItemList)))]
 pub(crate) async fn own_bin(
@@ -29,7 +30,7 @@ pub(crate) async fn own_bin(
     Ok(Json(Bin::own(&context, &caller, &peer)?.items(query).await?))
 }
 
-/// The folders that something was deleted from in the caller's mailbox.
+/// Lists the folders of the caller's mailbox that have recoverable items.
 #[utoipa::path(get, path = "/session/bin/folders", tag = "session",
     responses((status = 200, body = BinFolderList)))]
 pub(crate) async fn own_bin_folders(
@@ -40,7 +41,8 @@ pub(crate) async fn own_bin_folders(
     Ok(Json(Bin::own(&context, &caller, &peer)?.folders().await?))
 }
 
-/// Gets things back from the bin of the caller's mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm.
+/// Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
+/// fit. The request can safely be repeated.
 #[utoipa::path(post, path = "/session/bin/recover", tag = "session",
     request_body = BinChoice, responses((status = 200, body = BinOutcome)))]
 pub(crate) async fn own_bin_recover(
@@ -52,7 +54,7 @@ pub(crate) async fn own_bin_recover(
     Ok(Json(Bin::own(&context, &caller, &peer)?.recover(choice).await?))
 }
 
-/// Who moved or deleted messages in the caller's mailbox.
+/// Returns the mailbox audit log of the caller: who moved or deleted messages.
 #[utoipa::path(get, path = "/session/trail", tag = "session", params(TrailQuery),
     responses((status = 200, body = TrailList)))]
 pub(crate) async fn own_trail(
@@ -64,7 +66,7 @@ pub(crate) async fn own_trail(
     Ok(Json(Bin::own(&context, &caller, &peer)?.trail(query).await?))
 }
 
-/// What was deleted in a mailbox. The audit log says who looked.
+/// Lists the recoverable items in a mailbox. The access is recorded in the audit log.
 #[utoipa::path(get, path = "/users/{id}/bin", tag = "users", params(("id" = Uuid, Path), BinQuery),
     responses((status = 200, body = BinItemList)))]
 pub(crate) async fn user_bin(
@@ -76,7 +78,7 @@ pub(crate) async fn user_bin(
     Ok(Json(Bin::of(&context, &caller, id)?.items(query).await?))
 }
 
-/// The folders that something was deleted from in a mailbox.
+/// Lists the folders of a mailbox that have recoverable items.
 #[utoipa::path(get, path = "/users/{id}/bin/folders", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = BinFolderList)))]
 pub(crate) async fn user_bin_folders(
@@ -87,7 +89,8 @@ pub(crate) async fn user_bin_folders(
     Ok(Json(Bin::of(&context, &caller, id)?.folders().await?))
 }
 
-/// Gets things back from the bin of a mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm.
+/// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
+/// request can safely be repeated.
 #[utoipa::path(post, path = "/users/{id}/bin/recover", tag = "users", params(("id" = Uuid, Path)),
     request_body = BinChoice, responses((status = 200, body = BinOutcome)))]
 pub(crate) async fn user_bin_recover(
@@ -99,7 +102,8 @@ pub(crate) async fn user_bin_recover(
     Ok(Json(Bin::of(&context, &caller, id)?.recover(choice).await?))
 }
 
-/// Erases things from the bin of a mailbox for good; 409 `held` while a hold covers it.
+/// Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
+/// mailbox.
 #[utoipa::path(post, path = "/users/{id}/bin/erase", tag = "users", params(("id" = Uuid, Path)),
     request_body = BinChoice, responses((status = 200, body = BinOutcome)))]
 pub(crate) async fn user_bin_erase(
@@ -111,7 +115,8 @@ pub(crate) async fn user_bin_erase(
     Ok(Json(Bin::of(&context, &caller, id)?.erase(choice).await?))
 }
 
-/// Who moved or deleted messages in a mailbox. The audit log says who looked.
+/// Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
+/// in the audit log.
 #[utoipa::path(get, path = "/users/{id}/trail", tag = "users", params(("id" = Uuid, Path), TrailQuery),
     responses((status = 200, body = TrailList)))]
 pub(crate) async fn user_trail(

@@ -1,4 +1,4 @@
-//! How long texts and how large numbers in request bodies may be, for the OpenAPI document. The operations check them.
+//! Length and range limits of request fields, for the OpenAPI document. The handlers enforce them.
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ use crate::{
     validate::{LINE, LIST, TEXT},
 };
 
-/// Texts of one line and lists of them, by schema.
+/// Single-line strings and lists of them, by schema.
 const LINES: &[(&str, &[&str])] = &[
     ("AccountInput", &["name", "display_name", "addresses"]),
     ("AdministratorInput", &["user"]),
@@ -26,7 +26,7 @@ const LINES: &[(&str, &[&str])] = &[
     ("SourceInput", &["directory_domain", "name", "controllers", "bind_name"]),
 ];
 
-/// Texts of several lines, and others that are as long.
+/// Multi-line strings and other strings with the same length limit.
 const TEXTS: &[(&str, &[&str])] = &[
     ("AccountInput", &["description"]),
     ("DomainInput", &["description"]),
@@ -36,7 +36,7 @@ const TEXTS: &[(&str, &[&str])] = &[
     ("UserChange", &["description"]),
 ];
 
-/// Numbers with the least and the most.
+/// Numeric fields with their minimum and maximum.
 const NUMBERS: &[(&str, &str, u64, u64)] = &[
     ("DemoInput", "count", 1, MAX_DEMO_USERS as u64),
     ("DemoInput", "events", 0, MAX_DEMO_OBJECTS as u64),
@@ -45,7 +45,7 @@ const NUMBERS: &[(&str, &str, u64, u64)] = &[
     ("SourceInput", "removal_threshold_percent", 0, 100),
 ];
 
-/// Writes the limits into the document. Returns fields that it does not have.
+/// Writes the limits into the document and returns the fields that it lacks.
 pub(super) fn add(document: &mut Value) -> Vec<String> {
     let mut missing = Vec::new();
     let mut set = |schema: &str, name: &str, limits: &[(&str, u64)]| {
@@ -75,7 +75,7 @@ pub(super) fn add(document: &mut Value) -> Vec<String> {
     missing
 }
 
-/// A field of a schema, or of one that it consists of.
+/// Finds a field in a schema or in one of its `allOf` parts.
 fn field<'a>(schema: &'a mut Value, name: &str) -> Option<&'a mut Value> {
     if schema.get("properties").is_some_and(|all| all.get(name).is_some()) {
         return schema.get_mut("properties")?.get_mut(name);

@@ -1,4 +1,5 @@
-//! Calendars, lists of tasks, notebooks and address books of users: what there is, who sees it, and whole files.
+//! Users' calendars, task lists, notebooks and address books: management, sharing, import and
+//! export.
 
 mod address;
 mod entries;
@@ -32,11 +33,11 @@ use super::{
 };
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// What is in it.
+/// The kind of objects in a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum CalendarKind {
-    /// Events, and what else programs keep in their calendars.
+    /// Events, and any other objects that clients store in calendars.
     Calendar,
     /// Tasks.
     Tasks,
@@ -65,7 +66,7 @@ impl CalendarKind {
         }
     }
 
-    /// What people call it.
+    /// Returns the name of this kind in messages.
     fn word(self) -> &'static str {
         match self {
             Self::Calendar => "calendar",
@@ -76,54 +77,54 @@ impl CalendarKind {
     }
 }
 
-/// A calendar, a list of tasks, a notebook or an address book.
+/// A calendar, task list, notebook or address book.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct CalendarView {
-    /// Its id.
+    /// The collection ID.
     id: String,
-    /// What is in it.
+    /// The kind of objects in the collection.
     kind: CalendarKind,
-    /// What people call it.
+    /// The display name.
     name: String,
     /// Number of events, tasks, notes or contacts in it.
     objects: u32,
-    /// Where programs find it (CalDAV, CardDAV).
+    /// The CalDAV or CardDAV URL.
     address: String,
-    /// Who else sees it.
+    /// The users and groups with whom the collection is shared.
     shares: Vec<ShareView>,
-    /// How it is published, if it is.
+    /// The publication settings, if the calendar is published.
     publication: Option<PublicationView>,
 }
 
-/// A calendar or an address book of somebody else.
+/// A calendar or address book that another account has shared.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct OthersCalendarView {
-    /// Its id, which is unique among those of its owner.
+    /// The collection ID, which is unique per owner.
     id: String,
-    /// What is in it.
+    /// The kind of objects in the collection.
     kind: CalendarKind,
-    /// What people call it.
+    /// The display name.
     name: String,
     /// Number of events, tasks, notes or contacts in it.
     objects: u32,
-    /// Where programs find it (CalDAV, CardDAV).
+    /// The CalDAV or CardDAV URL.
     address: String,
-    /// Whose it is.
+    /// The owner.
     owner: ColleagueView,
-    /// What may be done with it.
+    /// The access level.
     access: AccessLevel,
-    /// Whether programs show it.
+    /// Whether the collection is shown in clients.
     subscribed: bool,
 }
 
-/// All calendars and address books that somebody sees.
+/// All calendars and address books that are visible to a user.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct CalendarList {
-    /// The own ones.
+    /// The user's own collections.
     items: Vec<CalendarView>,
-    /// Those of others.
+    /// The collections shared with the user.
     others: Vec<OthersCalendarView>,
-    /// People who share something that cannot be shown at the moment.
+    /// The owners whose shared collections cannot be listed at the moment.
     silent: Vec<ColleagueView>,
 }
 
@@ -131,26 +132,25 @@ pub(crate) struct CalendarList {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CalendarInput {
-    /// What people call it.
+    /// The display name.
     name: String,
-    /// What it is for.
+    /// The kind of collection.
     kind: CalendarKind,
 }
 
-/// Another name.
+/// A new name for a collection.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CalendarName {
-    /// What people call it.
+    /// The display name.
     name: String,
 }
 
-/// What a folder is called.
 fn name_of(folder: &ObjectFolder) -> String {
     folder.property(Property::NAME).unwrap_or(&folder.slug).to_owned()
 }
 
-/// What it is, and what it is called.
+/// Returns the kind and name of a folder, for the audit log.
 pub(super) fn in_words(folder: &ObjectFolder) -> String {
     format!("the {} {}", CalendarKind::of(folder.purpose).word(), name_of(folder))
 }
@@ -187,7 +187,7 @@ async fn list(context: &Context, home: &Home) -> Result<Json<CalendarList>, Prob
         let request = Request::ObjectFolders { mailbox, viewer: viewed_by };
         let folders = match context.stores.request(request).await {
             Ok(Response::ObjectFolders(folders)) => folders,
-            // a room that nobody has booked yet
+            // A room has no mailbox until it is first booked.
             Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => continue,
             _ => {
                 silent.push(ColleagueView::of(context, owner));
@@ -220,7 +220,8 @@ async fn make(
     input: CalendarInput,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
     let (name, properties) = named(&input.name)?;
-    // programs keep the path, whatever people call it later
+    // The slug is independent of the name, because clients keep the path when the folder is
+    // renamed.
     let (purpose, slug) = (input.kind.purpose(), fresh_id().to_string());
     let made = home.change(context, ObjectChange::Make { purpose, slug, properties }).await?;
     let Response::ObjectFolders(folders) = made else {
@@ -255,7 +256,7 @@ async fn remove(context: &Context, home: &Home, folder: u64) -> Result<StatusCod
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The caller's calendars, lists of tasks, notebooks and address books, and those of others that he sees.
+/// Lists the caller's own and shared calendars, task lists, notebooks and address books.
 #[utoipa::path(get, path = "/session/calendars", tag = "session",
     responses((status = 200, body = CalendarList)))]
 pub(crate) async fn own_calendars(
@@ -265,7 +266,7 @@ pub(crate) async fn own_calendars(
     list(&context, &Home::own(&context, &caller)?).await
 }
 
-/// Makes a calendar, a list of tasks, a notebook or an address book for the caller.
+/// Creates a calendar, task list, notebook or address book for the caller.
 #[utoipa::path(post, path = "/session/calendars", tag = "session", request_body = CalendarInput,
     responses((status = 201, body = CalendarView)))]
 pub(crate) async fn make_own_calendar(
@@ -276,7 +277,7 @@ pub(crate) async fn make_own_calendar(
     make(&context, &Home::own(&context, &caller)?, input).await
 }
 
-/// Gives a calendar or an address book of the caller another name.
+/// Renames one of the caller's calendars or address books.
 #[utoipa::path(put, path = "/session/calendars/{calendar}", tag = "session",
     params(("calendar" = u64, Path)), request_body = CalendarName,
     responses((status = 200, body = CalendarView)))]
@@ -289,7 +290,7 @@ pub(crate) async fn rename_own_calendar(
     rename(&context, &Home::own(&context, &caller)?, calendar, input).await
 }
 
-/// Removes a calendar or an address book of the caller with all that is in it.
+/// Removes one of the caller's calendars or address books with all its contents.
 #[utoipa::path(delete, path = "/session/calendars/{calendar}", tag = "session",
     params(("calendar" = u64, Path)), responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_own_calendar(
@@ -300,7 +301,8 @@ pub(crate) async fn remove_own_calendar(
     remove(&context, &Home::own(&context, &caller)?, calendar).await
 }
 
-/// A user's calendars, lists of tasks, notebooks and address books, and those of others that he sees. Not what is in them.
+/// Lists a user's own and shared calendars, task lists, notebooks and address books, without their
+/// contents.
 #[utoipa::path(get, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = CalendarList)))]
 pub(crate) async fn user_calendars(
@@ -312,7 +314,7 @@ pub(crate) async fn user_calendars(
     list(&context, &Home::of(&context, &caller, owner)?).await
 }
 
-/// Makes a calendar, a list of tasks, a notebook or an address book for a user.
+/// Creates a calendar, task list, notebook or address book for a user.
 #[utoipa::path(post, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
     request_body = CalendarInput, responses((status = 201, body = CalendarView)))]
 pub(crate) async fn make_user_calendar(
@@ -324,7 +326,7 @@ pub(crate) async fn make_user_calendar(
     make(&context, &Home::to_change(&context, &caller, id)?, input).await
 }
 
-/// Gives a calendar or an address book of a user another name.
+/// Renames a user's calendar or address book.
 #[utoipa::path(put, path = "/users/{id}/calendars/{calendar}", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = CalendarName,
     responses((status = 200, body = CalendarView)))]
@@ -337,7 +339,7 @@ pub(crate) async fn rename_user_calendar(
     rename(&context, &Home::to_change(&context, &caller, id)?, calendar, input).await
 }
 
-/// Removes a calendar or an address book of a user with all that is in it.
+/// Removes a user's calendar or address book with all its contents.
 #[utoipa::path(delete, path = "/users/{id}/calendars/{calendar}", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 204, description = "Removed")))]

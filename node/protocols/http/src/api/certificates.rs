@@ -1,4 +1,4 @@
-//! Certificates that users sign on with (SASL EXTERNAL), and authorities whose certificates are believed.
+//! Client certificates (SASL EXTERNAL) and the CAs that are trusted to issue them.
 
 use std::sync::Arc;
 
@@ -18,20 +18,20 @@ use crate::{
     problem::{At, Params},
 };
 
-/// A certificate that a user signs on with.
+/// A client certificate with which a user signs in.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct CertificateView {
-    /// Its id here.
+    /// The ID of the registration.
     id: Uuid,
-    /// What it is called.
+    /// The label.
     label: String,
-    /// Its subject.
+    /// The certificate's subject.
     subject: String,
-    /// SHA-256.
+    /// The SHA-256 fingerprint.
     fingerprint: String,
-    /// When it was registered, in milliseconds since the Unix epoch.
+    /// When the certificate was registered, in milliseconds since the Unix epoch.
     registered: u64,
-    /// Until when it is good; missing where an older program registered it.
+    /// When the certificate expires; null if an older version of the server registered it.
     ends: Option<u64>,
 }
 
@@ -46,18 +46,18 @@ impl CertificateView {
 /// A certificate to register.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct CertificateInput {
-    /// In PEM.
+    /// The certificate in PEM format.
     certificate: String,
-    /// What to call it.
+    /// A label for the certificate.
     #[serde(default)]
     label: String,
 }
 
-/// Which certificate.
+/// Identifies a certificate.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Which {
-    /// Its id.
+    /// The ID of the registration.
     certificate: Uuid,
 }
 
@@ -74,7 +74,7 @@ pub(crate) async fn list_certificates(
     Ok(Json(registered.into_iter().map(CertificateView::of).collect()))
 }
 
-/// Registers a certificate: whoever has its key signs on as the user from now on.
+/// Registers a client certificate. Anyone who has its private key can then sign in as the user.
 #[utoipa::path(post, path = "/users/{id}/certificates", tag = "sign-on", params(("id" = Uuid, Path)),
     request_body = CertificateInput, responses((status = 204, description = "Registered")))]
 pub(crate) async fn register_certificate(
@@ -91,7 +91,7 @@ pub(crate) async fn register_certificate(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes a certificate back; sessions that were begun with it end.
+/// Removes a user's client certificate and ends the sessions that were started with it.
 #[utoipa::path(delete, path = "/users/{id}/certificates", tag = "sign-on",
     params(("id" = Uuid, Path), Which), responses((status = 204, description = "Taken back")))]
 pub(crate) async fn remove_certificate(
@@ -121,18 +121,18 @@ async fn remove(
 /// The caller's certificates.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct OwnCertificates {
-    /// Whether mail programs are asked for certificates; otherwise nobody signs on with one.
+    /// Whether mail clients are asked for a certificate. If not, users cannot sign in with one.
     asked: bool,
-    /// They.
+    /// The registered certificates.
     certificates: Vec<CertificateView>,
 }
 
-/// A certificate of one's own. Deliberately without Debug.
+/// A certificate to register for the caller.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct OwnCertificateInput {
-    /// In PEM.
+    /// The certificate in PEM format.
     certificate: String,
-    /// What to call it.
+    /// A label for the certificate.
     #[serde(default)]
     label: String,
     /// Password of the account.
@@ -147,7 +147,7 @@ fn asked(context: &Context) -> bool {
     context.directory.setting(key::CLIENT_CERTIFICATES).as_deref() == Some("true")
 }
 
-/// The certificates that the caller signs on with.
+/// Lists the caller's client certificates.
 #[utoipa::path(get, path = "/session/certificates", tag = "sign-on",
     responses((status = 200, body = OwnCertificates)))]
 pub(crate) async fn own_certificates(
@@ -159,8 +159,8 @@ pub(crate) async fn own_certificates(
     Ok(Json(OwnCertificates { asked: asked(&context), certificates }))
 }
 
-/// Registers a certificate that names the caller. The password is asked for, and the code where there is a second factor, so that an open browser
-/// is not enough.
+/// Registers a client certificate that names the caller. The password and any second-factor code
+/// are required, so that an unattended browser is not sufficient.
 #[utoipa::path(post, path = "/session/certificates", tag = "sign-on",
     request_body = OwnCertificateInput, responses((status = 204, description = "Registered")))]
 pub(crate) async fn register_own_certificate(
@@ -177,7 +177,7 @@ pub(crate) async fn register_own_certificate(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes back a certificate of the caller; sessions that were begun with it end.
+/// Removes one of the caller's client certificates and ends the sessions that were started with it.
 #[utoipa::path(delete, path = "/session/certificates", tag = "sign-on", params(Which),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn remove_own_certificate(
@@ -189,60 +189,60 @@ pub(crate) async fn remove_own_certificate(
     remove(&context, &caller, account.id, &which).await
 }
 
-/// Certificates with which programs sign on.
+/// The trusted CAs and the registered client certificates.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ClientCertificates {
-    /// Whether mail programs are asked for certificates (setting `auth.certificates.ask`).
+    /// Whether mail clients are asked for a certificate (setting `auth.certificates.ask`).
     asked: bool,
-    /// Whose certificates are believed when they name a user.
+    /// The CAs whose certificates are trusted to identify users.
     authorities: Vec<TrustedAuthorityView>,
-    /// Registered certificates of users, those that end first; at most 200.
+    /// Up to 200 registered certificates, earliest expiry first.
     registered: Vec<UserCertificate>,
-    /// How many are registered.
+    /// The total number of registered certificates.
     total: usize,
 }
 
-/// An authority whose certificates say who somebody is.
+/// A CA that is trusted to issue client certificates.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TrustedAuthorityView {
-    /// Its subject.
+    /// The CA's subject.
     subject: String,
-    /// SHA-256.
+    /// The SHA-256 fingerprint.
     fingerprint: String,
-    /// Until when it is good, in milliseconds since the Unix epoch.
+    /// When the CA certificate expires, in milliseconds since the Unix epoch.
     ends: u64,
 }
 
-/// A certificate and whose it is.
+/// A client certificate and its user.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct UserCertificate {
-    /// The user.
+    /// The user ID.
     user: Uuid,
-    /// Its name.
+    /// The user's address or name.
     user_name: String,
     /// The certificate.
     certificate: CertificateView,
 }
 
-/// Authorities to believe.
+/// The CAs to trust.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AuthorityInput {
-    /// One certificate or several, in PEM.
+    /// One or more certificates in PEM format.
     certificate: String,
 }
 
-/// Which authority.
+/// Identifies a CA.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct WhichAuthority {
-    /// Its SHA-256, as the list shows it.
+    /// The SHA-256 fingerprint, as shown in the list.
     fingerprint: String,
 }
 
-/// Most registered certificates of an answer.
+/// The maximum number of registered certificates in a response.
 const SHOWN: usize = 200;
 
-/// With which certificates programs sign on: authorities that are believed, and certificates of users.
+/// Lists the trusted CAs and the client certificates registered for users.
 #[utoipa::path(get, path = "/client-certificates", tag = "sign-on",
     responses((status = 200, body = ClientCertificates)))]
 pub(crate) async fn client_certificates(
@@ -269,7 +269,7 @@ pub(crate) async fn client_certificates(
     })
 }
 
-/// Believes the certificates of an authority from now on: whoever controls it can sign on as anybody.
+/// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
 #[utoipa::path(post, path = "/client-certificates/authorities", tag = "sign-on",
     request_body = AuthorityInput, responses((status = 204, description = "Believed")))]
 pub(crate) async fn trust_authority(
@@ -281,7 +281,7 @@ pub(crate) async fn trust_authority(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Believes an authority no longer.
+/// Stops trusting a CA.
 #[utoipa::path(delete, path = "/client-certificates/authorities", tag = "sign-on", params(WhichAuthority),
     responses((status = 204, description = "Not believed")))]
 pub(crate) async fn distrust_authority(

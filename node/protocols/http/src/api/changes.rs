@@ -1,4 +1,4 @@
-//! Single values of a user while all others stay as they are: what a change of several users at once is made of.
+//! Partial updates of a user. Bulk edits of users are built on them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,39 +17,39 @@ use super::{
 };
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// How often a change is begun again because somebody else was faster.
+/// The number of attempts when an update conflicts with a concurrent one.
 const TRIES: usize = 4;
 
-/// What to change of a user; what is missing stays as it is.
+/// A partial update of a user. Omitted fields are left unchanged.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct UserChange {
-    /// Whether the user may sign on.
+    /// Whether the user may sign in.
     enabled: Option<bool>,
-    /// Why not.
+    /// The reason for disabling the user.
     because: String,
-    /// Whether the address book shows the user.
+    /// Whether the user appears in the address book.
     published: Option<bool>,
     /// Description for administrators.
     description: Option<String>,
-    /// Fields of the person, by their names.
+    /// Personal details, by field name.
     person: BTreeMap<String, String>,
-    /// Own rights.
+    /// The rights assigned directly to the user.
     rights: Option<RightsName>,
-    /// Largest sum of item sizes in bytes; 0 is unlimited.
+    /// The storage quota in bytes; 0 means unlimited.
     quota_bytes: Option<u64>,
-    /// Largest number of items; 0 is unlimited.
+    /// The maximum number of items; 0 means unlimited.
     quota_items: Option<u64>,
-    /// Whether another password must be chosen at the next sign-on.
+    /// Whether the user must change the password at the next sign-in.
     must_change_password: Option<bool>,
-    /// Local groups that the user comes into.
+    /// The local groups to add the user to.
     join: Vec<Uuid>,
-    /// Local groups that the user goes out of.
+    /// The local groups to remove the user from.
     leave: Vec<Uuid>,
 }
 
 impl UserChange {
-    /// The account as it will be.
+    /// Returns a copy of the account with this update applied.
     fn applied(&self, context: &Context, before: &Account) -> Result<Account, Problem> {
         let mut account = before.clone();
         if let Some(enabled) = self.enabled {
@@ -81,7 +81,7 @@ impl UserChange {
         Ok(())
     }
 
-    /// Everything as one step, for the account as it is now.
+    /// Returns the changes that apply this update atomically to the current version of the account.
     fn changes(
         &self,
         context: &Context,
@@ -109,7 +109,7 @@ impl UserChange {
 }
 
 impl PersonView {
-    /// With other values of some fields.
+    /// Returns a copy with the given fields replaced.
     fn with(&self, fields: &BTreeMap<String, String>) -> Result<Self, Problem> {
         let bad = |text: String| Problem::invalid("person", text);
         let mut person = serde_json::to_value(self).map_err(|error| bad(error.to_string()))?;
@@ -123,7 +123,7 @@ impl PersonView {
     }
 }
 
-/// Changes some of a user, all of it or nothing; what is missing stays as it is.
+/// Updates some fields of a user atomically. Omitted fields are left unchanged.
 #[utoipa::path(patch, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserChange,
     responses((status = 200, body = UserView)))]
 pub(crate) async fn change_user(
@@ -148,7 +148,7 @@ pub(crate) async fn change_user(
     }
     let account = accounts::find(&context, &caller, "user", id)?;
     if input.quota_bytes.or(input.quota_items).is_some() {
-        // a mailbox that is out of reach gets it later: the node sees to that
+        // If the mailbox is unreachable, the node applies the quota later.
         let _ = users::create_mailbox(&context, &account).await;
     }
     Ok(Json(UserView::of(&context, &account)))

@@ -1,4 +1,4 @@
-//! The cluster: its state, invites, moves of mailboxes, and orders that change it.
+//! Cluster endpoints: status, invites, mailbox moves and cluster commands.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,45 +13,45 @@ use crate::{
     MoveView, NewInvite, Problem, problem::At, validate,
 };
 
-/// Seconds of a minute.
 const MINUTE: u64 = 60;
 
-/// Whether settings can be changed on this node at this moment.
+/// Whether settings can currently be changed on this node.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Writable {
-    /// Whether they can.
+    /// Whether settings are writable.
     settings_writable: bool,
-    /// Why not, as the rest of a sentence; empty when they can.
+    /// The reason why settings are read-only, as a sentence fragment; empty if they are writable.
     reason: String,
 }
 
-/// An invite to make.
+/// An invite to create.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct InviteInput {
-    /// Only a node of this host name may use it; empty: any.
+    /// The host name of the only node that may use the invite; empty for any node.
     #[serde(default)]
     host: String,
-    /// How long it is good, in minutes, up to seven days; as the setting `cluster.invite_minutes` says if missing.
+    /// The lifetime in minutes, up to seven days. The default is the setting
+    /// `cluster.invite_minutes`.
     #[serde(default)]
     minutes: Option<u32>,
 }
 
-/// The node to let in.
+/// The node to admit.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AdmitInput {
-    /// The fingerprint that it shows, as `waiting` of the invite has it.
+    /// The node's fingerprint, as shown in the invite's `waiting` field.
     fingerprint: String,
 }
 
-/// An order to the cluster.
+/// A request to change the cluster.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OrderInput {
-    /// What.
+    /// The command to run.
     order: ClusterOrder,
-    /// Only say what it would do.
+    /// Returns the plan without carrying it out.
     #[serde(default)]
     dry_run: bool,
 }
@@ -73,8 +73,8 @@ fn refused(text: String) -> Problem {
     Problem::new(StatusCode::CONFLICT, "refused", text).remedy("Nothing was changed.")
 }
 
-/// Refuses a change of settings while this node is cut off from the majority: at once and with the reason, instead
-/// of after a wait.
+/// Rejects a settings change while this node is cut off from the quorum. The request fails
+/// immediately with the reason instead of timing out.
 pub(crate) fn check_writable(context: &Context) -> Result<(), Problem> {
     context.cluster.writable().map_err(|reason| {
         let message = format!("settings are read-only at the moment: {reason}");
@@ -84,8 +84,8 @@ pub(crate) fn check_writable(context: &Context) -> Result<(), Problem> {
     })
 }
 
-/// Writes what is about to be done into the audit log. An order that mends a lost majority must not wait for the
-/// majority that is lost: then the node's log has to do.
+/// Records an action in the audit log before it is carried out. A command that restores a lost
+/// quorum cannot wait for that quorum, so it is recorded only in the node's log.
 async fn note(context: &Context, caller: &Caller, text: String) {
     tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "cluster");
     if context.cluster.writable().is_err() {
@@ -96,7 +96,7 @@ async fn note(context: &Context, caller: &Caller, text: String) {
     }
 }
 
-/// The state of the cluster, as this node sees it and as the others answer it.
+/// Returns the cluster status, as this node observes it and the other nodes report it.
 #[utoipa::path(get, path = "/cluster", tag = "cluster", responses((status = 200, body = ClusterStatus)))]
 pub(crate) async fn cluster_status(
     State(context): State<Arc<Context>>,
@@ -104,7 +104,7 @@ pub(crate) async fn cluster_status(
     Ok(Json(context.cluster.status().await?))
 }
 
-/// Whether settings can be changed here at this moment.
+/// Returns whether settings can currently be changed on this node.
 #[utoipa::path(get, path = "/cluster/writable", tag = "cluster", responses((status = 200, body = Writable)))]
 pub(crate) async fn cluster_writable(State(context): State<Arc<Context>>) -> Json<Writable> {
     let answer = context.cluster.writable();
@@ -112,7 +112,7 @@ pub(crate) async fn cluster_writable(State(context): State<Arc<Context>>) -> Jso
     Json(Writable { settings_writable, reason: answer.err().unwrap_or_default() })
 }
 
-/// Lists invites. Their codes are shown only when they are made.
+/// Lists invites. An invite's code is shown only when the invite is created.
 #[utoipa::path(get, path = "/cluster/invites", tag = "cluster", responses((status = 200, body = Vec<InviteView>)))]
 pub(crate) async fn list_invites(
     State(context): State<Arc<Context>>,
@@ -120,7 +120,7 @@ pub(crate) async fn list_invites(
     Ok(Json(context.cluster.invites().await?))
 }
 
-/// Makes an invite for one node. The answer holds its code, once.
+/// Creates an invite for one node. The code appears only in this response.
 #[utoipa::path(post, path = "/cluster/invites", tag = "cluster", request_body = InviteInput,
     responses((status = 201, body = NewInvite)))]
 pub(crate) async fn create_invite(
@@ -143,7 +143,7 @@ pub(crate) async fn create_invite(
     Ok((StatusCode::CREATED, Json(invite)))
 }
 
-/// Makes an invite worthless.
+/// Revokes an invite.
 #[utoipa::path(delete, path = "/cluster/invites/{id}", tag = "cluster", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Revoked")))]
 pub(crate) async fn revoke_invite(
@@ -156,7 +156,8 @@ pub(crate) async fn revoke_invite(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lets in the node that waits with an invite. It knocks again within seconds.
+/// Admits the node that is waiting with an invite. The node repeats its join request within
+/// seconds.
 #[utoipa::path(post, path = "/cluster/invites/{id}/admit", tag = "cluster", params(("id" = Uuid, Path)),
     request_body = AdmitInput, responses((status = 204, description = "It may join")))]
 pub(crate) async fn admit_node(
@@ -171,7 +172,7 @@ pub(crate) async fn admit_node(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lists moves of mailboxes: running and waiting ones first, then the last ended ones.
+/// Lists mailbox moves: first the running and waiting ones, then those that ended most recently.
 #[utoipa::path(get, path = "/cluster/moves", tag = "cluster", responses((status = 200, body = Vec<MoveView>)))]
 pub(crate) async fn list_moves(
     State(context): State<Arc<Context>>,
@@ -179,7 +180,8 @@ pub(crate) async fn list_moves(
     Ok(Json(context.cluster.moves().await?))
 }
 
-/// Changes the cluster, or says what that would do. What takes long has begun when the answer comes.
+/// Runs a cluster command, or returns its plan in a dry run. Long-running work has started, but not
+/// necessarily finished, when the response is sent.
 #[utoipa::path(post, path = "/cluster/orders", tag = "cluster", request_body = OrderInput,
     responses((status = 200, body = ClusterOutcome)))]
 pub(crate) async fn give_order(

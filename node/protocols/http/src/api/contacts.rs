@@ -1,4 +1,4 @@
-//! Contacts: people without a mailbox whom the address book shows.
+//! Contacts: address book entries for people who have no mailbox.
 
 use std::sync::Arc;
 
@@ -19,25 +19,25 @@ use crate::{
 pub(crate) struct ContactView {
     #[serde(flatten)]
     account: AccountView,
-    /// Person.
+    /// Personal details.
     person: PersonView,
 }
 
 /// A page of contacts.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ContactPage {
-    /// The page.
+    /// The contacts on this page.
     items: Vec<ContactView>,
-    /// How many there are in all.
+    /// The total number of contacts.
     total: usize,
 }
 
-/// A contact to make or to change.
+/// A contact to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ContactInput {
     #[serde(flatten)]
     account: AccountInput,
-    /// Person.
+    /// Personal details.
     #[serde(default)]
     person: PersonView,
 }
@@ -70,7 +70,7 @@ pub(crate) async fn list_contacts(
     Json(ContactPage { items, total })
 }
 
-/// One contact.
+/// Returns a contact.
 #[utoipa::path(get, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
     responses((status = 200, body = ContactView)))]
 pub(crate) async fn get_contact(
@@ -82,7 +82,7 @@ pub(crate) async fn get_contact(
     Ok(Json(ContactView::of(&context, &account)))
 }
 
-/// Makes a contact.
+/// Creates a contact.
 #[utoipa::path(post, path = "/contacts", tag = "contacts", request_body = ContactInput,
     responses((status = 201, body = ContactView)))]
 pub(crate) async fn create_contact(
@@ -96,7 +96,7 @@ pub(crate) async fn create_contact(
     Ok((StatusCode::CREATED, Json(ContactView::of(&context, &account))))
 }
 
-/// Changes a contact.
+/// Updates a contact.
 #[utoipa::path(put, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
     request_body = ContactInput, responses((status = 200, body = ContactView)))]
 pub(crate) async fn update_contact(

@@ -1,4 +1,5 @@
-//! Application passwords and second factors: one's own, and those of others for administrators; access rules; unlocking.
+//! App passwords and second factors, for users themselves and for administrators. The module also
+//! handles access rules and unlocking.
 
 use std::sync::Arc;
 
@@ -17,52 +18,55 @@ use uuid::Uuid;
 use super::{accounts, networks, session};
 use crate::{Caller, Context, Input, Peer, Problem, access, problem::At};
 
-/// An application password. What it is is shown when it is made, and never again.
+/// An app password. The password itself is shown only once, when it is created.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AppPasswordView {
-    /// Its id.
+    /// The ID of the app password.
     id: Uuid,
-    /// What it is called.
+    /// The name of the app password.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
+    /// The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+    /// An empty list means all except `http`.
     services: Vec<String>,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// The creation time, in milliseconds since the Unix epoch.
     created: u64,
-    /// When it was used last, up to an hour late.
+    /// The time of the last use, which can lag by up to an hour.
     last_used: Option<u64>,
-    /// From where.
+    /// The client address of the last use.
     last_address: Option<String>,
-    /// For which service.
+    /// The service of the last use.
     last_service: Option<String>,
 }
 
-/// Ways to sign on besides the password.
+/// A user's credentials other than the account password.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct CredentialsView {
-    /// Application passwords, newest first.
+    /// The app passwords, newest first.
     app_passwords: Vec<AppPasswordView>,
-    /// Whether a second factor is asked for on the pages.
+    /// Whether the web UI requires a second factor.
     totp: bool,
-    /// Recovery codes that are left.
+    /// The number of unused recovery codes.
     recovery_codes: usize,
 }
 
-/// A new application password.
+/// An app password to create.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AppPasswordInput {
-    /// What to call it, such as the device.
+    /// A name, such as that of the device.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
+    /// The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+    /// An empty list means all except `http`.
     #[serde(default)]
     services: Vec<String>,
 }
 
-/// A new application password of one's own. Deliberately without Debug.
+/// An app password to create for the caller.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct OwnAppPasswordInput {
-    /// What to call it, such as the device.
+    /// A name, such as that of the device.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
+    /// The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+    /// An empty list means all except `http`.
     #[serde(default)]
     services: Vec<String>,
     /// Password of the account.
@@ -73,25 +77,25 @@ pub(crate) struct OwnAppPasswordInput {
     code: String,
 }
 
-/// A new application password, shown once. Deliberately without Debug.
+/// A new app password, which is shown only once.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NewAppPassword {
-    /// Its id.
+    /// The ID of the app password.
     id: Uuid,
-    /// What to type into the program.
+    /// The password to enter in the client.
     password: String,
 }
 
-/// A second factor that is being set up, shown once.
+/// The secret of a second factor that is being set up. It is shown only once.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NewTotpView {
-    /// For typing into the telephone, in base32.
+    /// The secret in Base32, for manual entry in the authenticator app.
     secret: String,
-    /// For scanning.
+    /// The URI to scan as a QR code.
     uri: String,
 }
 
-/// The password and, where it is wanted, a code. Deliberately without Debug.
+/// The account password and, if required, a second-factor code.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct Proof {
     /// Password.
@@ -112,7 +116,7 @@ pub(crate) struct Code {
 /// Recovery codes, shown once.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RecoveryCodes {
-    /// Each works once in place of a code.
+    /// The codes. Each can be used once instead of a second-factor code.
     recovery_codes: Vec<String>,
 }
 
@@ -164,7 +168,7 @@ async fn revoke(
     }
 }
 
-/// The caller's application passwords and whether there is a second factor.
+/// Returns the caller's app passwords and second-factor status.
 #[utoipa::path(get, path = "/session/credentials", tag = "credentials",
     responses((status = 200, body = CredentialsView)))]
 pub(crate) async fn own_credentials(
@@ -174,8 +178,8 @@ pub(crate) async fn own_credentials(
     Ok(Json(view(&context, own(&caller)?.id)))
 }
 
-/// Makes an application password for the caller. The password is asked for, and the code where there is a second factor, so that an
-/// open browser is not enough.
+/// Creates an app password for the caller. The account password and any second-factor code are
+/// required, so that an unattended browser is not sufficient.
 #[utoipa::path(post, path = "/session/app-passwords", tag = "credentials", request_body = OwnAppPasswordInput,
     responses((status = 201, body = NewAppPassword)))]
 pub(crate) async fn make_own_app_password(
@@ -189,7 +193,7 @@ pub(crate) async fn make_own_app_password(
     make(&context, &caller, account.id, AppPasswordInput { name, services }).await
 }
 
-/// Takes back an application password of the caller.
+/// Revokes one of the caller's app passwords.
 #[utoipa::path(delete, path = "/session/app-passwords/{id}", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_own_app_password(
@@ -201,7 +205,8 @@ pub(crate) async fn revoke_own_app_password(
     revoke(&context, &caller, account.id, id).await
 }
 
-/// Begins to set up the caller's second factor. The password is asked for, so that an open browser is not enough.
+/// Starts setting up the caller's second factor. The password is required, so that an unattended
+/// browser is not sufficient.
 #[utoipa::path(post, path = "/session/totp", tag = "credentials", request_body = Proof,
     responses((status = 201, body = NewTotpView)))]
 pub(crate) async fn begin_totp(
@@ -217,8 +222,8 @@ pub(crate) async fn begin_totp(
     Ok((StatusCode::CREATED, Json(view)))
 }
 
-/// Turns the caller's second factor on, with a code that the telephone shows. All other sessions of the account end; this browser
-/// goes on.
+/// Enables the caller's second factor with a code from the authenticator app. All other sessions of
+/// the account end, and this browser stays signed in.
 #[utoipa::path(put, path = "/session/totp", tag = "credentials", request_body = Code,
     responses((status = 200, body = RecoveryCodes)))]
 pub(crate) async fn confirm_totp(
@@ -234,7 +239,8 @@ pub(crate) async fn confirm_totp(
     let confirmed = context.auth.confirm_totp(caller.actor.clone(), account.id, &input.code);
     match confirmed.await? {
         Some(recovery_codes) => {
-            // the codes are shown once: they are answered even if there is no new session
+            // The recovery codes are shown only once, so return them even if no new session can be
+            // created.
             let cookie = match here {
                 Some(identity) => {
                     let identity = context.auth.go_on(identity);
@@ -251,7 +257,7 @@ pub(crate) async fn confirm_totp(
     }
 }
 
-/// Turns the caller's second factor off, with password and code.
+/// Disables the caller's second factor. The password and a code are required.
 #[utoipa::path(post, path = "/session/totp/off", tag = "credentials", request_body = Proof,
     responses((status = 204, description = "Off")))]
 pub(crate) async fn remove_own_totp(
@@ -265,7 +271,8 @@ pub(crate) async fn remove_own_totp(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Whether the caller sits in front of the browser, and not somebody who found it open.
+/// Verifies the caller's password and second factor again, to guard against the use of an
+/// unattended browser.
 pub(super) async fn prove(
     context: &Context,
     caller: &Caller,
@@ -280,7 +287,7 @@ pub(super) async fn prove(
     if identity.account.id == account.id { Ok(account) } else { Err(Problem::not_signed_on()) }
 }
 
-/// Ends all sessions of the caller, of the web and of mail programs, on all nodes; this one, too.
+/// Ends all web and mail client sessions of the caller on all nodes, including this session.
 #[utoipa::path(post, path = "/session/sign-out", tag = "credentials",
     responses((status = 204, description = "Ended")))]
 pub(crate) async fn sign_out_everywhere(
@@ -292,7 +299,7 @@ pub(crate) async fn sign_out_everywhere(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// A user's application passwords and whether there is a second factor.
+/// Returns a user's app passwords and second-factor status.
 #[utoipa::path(get, path = "/users/{id}/credentials", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 200, body = CredentialsView)))]
 pub(crate) async fn list_credentials(
@@ -304,7 +311,7 @@ pub(crate) async fn list_credentials(
     Ok(Json(view(&context, account.id)))
 }
 
-/// Makes an application password for a user, such as for a device without a keyboard.
+/// Creates an app password for a user, for example for a device without a keyboard.
 #[utoipa::path(post, path = "/users/{id}/app-passwords", tag = "credentials", params(("id" = Uuid, Path)),
     request_body = AppPasswordInput, responses((status = 201, body = NewAppPassword)))]
 pub(crate) async fn make_app_password(
@@ -317,7 +324,7 @@ pub(crate) async fn make_app_password(
     make(&context, &caller, account.id, input).await
 }
 
-/// Takes back an application password of a user.
+/// Revokes a user's app password.
 #[utoipa::path(delete, path = "/users/{id}/app-passwords/{credential}", tag = "credentials",
     params(("id" = Uuid, Path), ("credential" = Uuid, Path)), responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_app_password(
@@ -329,7 +336,8 @@ pub(crate) async fn revoke_app_password(
     revoke(&context, &caller, account.id, credential).await
 }
 
-/// Turns a user's second factor off: the telephone is lost, and the recovery codes, too.
+/// Disables a user's second factor, for example when both the phone and the recovery codes are
+/// lost.
 #[utoipa::path(delete, path = "/users/{id}/totp", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Off")))]
 pub(crate) async fn remove_totp(
@@ -345,7 +353,7 @@ pub(crate) async fn remove_totp(
     }
 }
 
-/// Ends all sessions of a user, of the web and of mail programs, on all nodes.
+/// Ends all web and mail client sessions of a user on all nodes.
 #[utoipa::path(post, path = "/users/{id}/sign-out", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Ended")))]
 pub(crate) async fn sign_out_user(
@@ -358,14 +366,14 @@ pub(crate) async fn sign_out_user(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Who or what is locked out.
+/// The user or IP address to unlock.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct Locked {
-    /// A user's name, or an address.
+    /// A user name or an IP address.
     name: String,
 }
 
-/// Ends the lock-out of a user or of an address, on all nodes.
+/// Ends the lockout of a user or an IP address on all nodes.
 #[utoipa::path(post, path = "/unlock", tag = "credentials", request_body = Locked,
     responses((status = 204, description = "Unlocked")))]
 pub(crate) async fn unlock(
@@ -384,22 +392,25 @@ pub(crate) async fn unlock(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// From where a service may be used. Rules for a group of the user go before those for everybody; the address must be in a
-/// network of one of the rules that count.
+/// Restricts the networks from which a service may be used. Rules for one of the user's groups take
+/// precedence over rules for all users. The client address must be in a network of at least one
+/// applicable rule.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AccessRuleInput {
-    /// What it is called.
+    /// The rule name.
     name: String,
-    /// `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all.
+    /// The services: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. An empty list means all
+    /// services.
     #[serde(default)]
     services: Vec<String>,
-    /// Members of this group; everybody if missing.
+    /// The group to whose members the rule applies. The default is all users.
     #[serde(default)]
     group: Option<Uuid>,
-    /// Networks such as `192.0.2.0/24`, and groups such as `@office`; empty: from nowhere.
+    /// The allowed networks, such as `192.0.2.0/24`, and network groups, such as `@office`. An
+    /// empty list allows no network.
     #[serde(default)]
     networks: Vec<String>,
-    /// Switched off for a while.
+    /// Whether the rule is disabled.
     #[serde(default)]
     disabled: bool,
 }
@@ -407,19 +418,19 @@ pub(crate) struct AccessRuleInput {
 /// An access rule.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AccessRuleView {
-    /// Its id.
+    /// The rule ID.
     id: Uuid,
-    /// What it is called.
+    /// The rule name.
     name: String,
-    /// Services; empty: all.
+    /// The services; empty for all services.
     services: Vec<String>,
-    /// Group; everybody if missing.
+    /// The group to whose members the rule applies; null for all users.
     group: Option<Uuid>,
-    /// Its name; missing if the group is no longer there.
+    /// The group name; null if the group was removed.
     group_name: Option<String>,
-    /// Networks.
+    /// The allowed networks.
     networks: Vec<String>,
-    /// Switched off.
+    /// Whether the rule is disabled.
     disabled: bool,
 }
 
@@ -432,7 +443,8 @@ impl AccessRuleView {
     }
 }
 
-/// Access rules that can be read, with their groups.
+/// Returns the access rules that apply to a group, each with its group. Rules that cannot be parsed
+/// are skipped.
 pub(super) fn rules_of_groups(context: &Context) -> Vec<(AccessRule, AccountId)> {
     let documents = context.directory.documents(Space::AccessRule, &[]).into_iter();
     let rules = documents.filter_map(|(_, text)| serde_json::from_str::<AccessRule>(&text).ok());
@@ -455,7 +467,7 @@ pub(crate) async fn list_access_rules(
     Json(documents.into_iter().filter_map(read).collect())
 }
 
-/// Makes an access rule.
+/// Creates an access rule.
 #[utoipa::path(post, path = "/access-rules", tag = "credentials", request_body = AccessRuleInput,
     responses((status = 201, body = AccessRuleView)))]
 pub(crate) async fn create_access_rule(
@@ -468,7 +480,7 @@ pub(crate) async fn create_access_rule(
     Ok((StatusCode::CREATED, put_rule(&context, &caller, &peer, id, input).await?))
 }
 
-/// Changes an access rule. Open sessions that it forbids end.
+/// Updates an access rule. Open sessions that the rule forbids are ended.
 #[utoipa::path(put, path = "/access-rules/{id}", tag = "credentials", params(("id" = Uuid, Path)),
     request_body = AccessRuleInput, responses((status = 200, body = AccessRuleView)))]
 pub(crate) async fn update_access_rule(

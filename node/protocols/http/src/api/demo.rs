@@ -1,4 +1,5 @@
-//! `posthouse demo users`: fills a domain for tests and trials.
+//! Implements `posthouse demo users`, which fills a domain with sample data for tests and
+//! evaluations.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -27,50 +28,51 @@ use super::{
 };
 use crate::{Caller, Context, Input, Problem};
 
-/// Most users of one request.
+/// The maximum number of users per request.
 pub(super) const MAX_DEMO_USERS: u32 = 100_000;
-/// Users that are made in one change.
+/// The maximum number of users that are created in one directory change.
 const BATCH: u32 = 100;
-/// Most events, and most contacts, of one user; and about so many are stored between two lines of the answer.
+/// The maximum number of events, and of contacts, per user. About this many objects are stored
+/// between two progress lines.
 pub(super) const MAX_DEMO_OBJECTS: u32 = 20_000;
-/// Events, and contacts, of each user where nobody says how many.
+/// The default number of events, and of contacts, per user.
 const FEW: u32 = 5;
 
-/// How many users to make.
+/// The demo users to create.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct DemoInput {
-    /// How many, up to 100,000.
+    /// The number of users, up to 100,000.
     count: u32,
-    /// In which domain; the primary one if missing.
+    /// The domain. The default is the primary domain.
     #[serde(default)]
     domain: Option<Uuid>,
-    /// Events in the calendar of each, up to 20,000; 5 if missing.
+    /// The number of events per user, up to 20,000. The default is 5.
     #[serde(default)]
     events: Option<u32>,
-    /// Contacts in the address book of each, up to 20,000; 5 if missing.
+    /// The number of contacts per user, up to 20,000. The default is 5.
     #[serde(default)]
     contacts: Option<u32>,
 }
 
-/// One line of the answer.
+/// One progress line of the response.
 #[derive(Default, Serialize, ToSchema)]
 pub(crate) struct DemoProgress {
-    /// Users made so far.
+    /// The number of users created so far.
     done: u32,
-    /// Users to make.
+    /// The total number of users to create.
     total: u32,
     /// Whether this is the last line.
     finished: bool,
-    /// The password of all of them, chosen at random; only in the last line.
+    /// The random password that all the users share. It appears only in the last line.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
-    /// Why it ended early.
+    /// The error that ended the run early.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<Problem>,
 }
 
-/// Makes users with names, departments, a few messages, events and contacts each. The answer is a line of JSON per step (NDJSON). Ends when
-/// the caller hangs up.
+/// Creates demo users, each with a name, a department and a few messages, events and contacts. The
+/// response has one line of JSON per step (NDJSON). The run stops if the caller disconnects.
 #[utoipa::path(post, path = "/demo/users", tag = "demo", request_body = DemoInput,
     responses((status = 200, body = DemoProgress, content_type = "application/x-ndjson")))]
 pub(crate) async fn make_demo_users(
@@ -136,7 +138,7 @@ struct Filler {
     password: String,
     total: u32,
     patterns: Patterns,
-    /// Users of one step.
+    /// The number of users per step.
     batch: u32,
     /// Number of the first user.
     first: u32,
@@ -172,7 +174,8 @@ impl Filler {
         self.patterns.store(&self.context.stores, mailboxes).await
     }
 
-    /// Numbers go on after the users that are there; one that is taken all the same is passed over.
+    /// Returns an unused user number. Numbering continues after the existing accounts and skips
+    /// names that are taken.
     fn free_number(&self, number: u32) -> u32 {
         let mut number = self.first + number;
         while self.context.directory.login(&self.address(number)).is_some() {
@@ -248,7 +251,7 @@ fn name(number: u32) -> String {
     format!("{given}.{surname}.{number}").to_lowercase()
 }
 
-/// A message (RFC 5322).
+/// Builds an RFC 5322 message.
 fn message(
     domain: &str,
     to: &str,
@@ -266,7 +269,7 @@ fn message(
     ))
 }
 
-/// RFC 5322 §3.3, always UTC.
+/// Formats a date in UTC (RFC 5322 §3.3).
 fn date(at: Timestamp) -> String {
     i64::try_from(at.seconds())
         .ok()

@@ -1,20 +1,17 @@
 //! Names for demo users.
 
-/// Given names.
 pub(crate) const GIVEN: &[&str] = &[
     "Anna", "Bruno", "Clara", "David", "Elif", "Farid", "Greta", "Hugo", "Ines", "Jonas", "Karin",
     "Luca", "Mira", "Nadia", "Omar", "Petra", "Quirin", "Rosa", "Samir", "Tessa", "Umut", "Vera",
     "Walter", "Xenia", "Yara", "Zoran",
 ];
 
-/// Surnames.
 pub(crate) const SURNAME: &[&str] = &[
     "Adler", "Berger", "Costa", "Dietrich", "Engel", "Fischer", "Graf", "Haas", "Ivanov", "Jansen",
     "Keller", "Lindner", "Meier", "Novak", "Ott", "Peters", "Quast", "Richter", "Schulz", "Tanaka",
     "Ullmann", "Vogel", "Weber", "Yilmaz", "Zander",
 ];
 
-/// Departments.
 pub(crate) const DEPARTMENT: &[&str] =
     &["Sales", "Purchasing", "Engineering", "Accounting", "Support", "Logistics", "Management"];
 
@@ -27,7 +24,6 @@ pub(crate) const MESSAGES: &[(&str, &str)] = &[
     ("Minutes", "find the decisions of yesterday below."),
 ];
 
-/// What events are about.
 pub(crate) const TOPIC: &[&str] = &[
     "Team meeting",
     "Call with a customer",

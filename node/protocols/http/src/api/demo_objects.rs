@@ -1,4 +1,5 @@
-//! Events and contacts of demo users. They are written and read once; each user gets them with UIDs of their own.
+//! Events and contacts for demo users. They are generated and parsed once, and each user gets a
+//! copy with unique UIDs.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_cluster::Timestamp;
@@ -14,18 +15,18 @@ use super::{
 };
 use crate::Problem;
 
-/// Stands for the mailbox in a UID.
+/// The placeholder for the mailbox id in a UID.
 const OWNER: &str = "OWNER";
-/// So many are stored at a time: they share the syncs of the disk.
+/// The number of objects that are stored concurrently, so that they share disk syncs.
 const AT_ONCE: usize = 256;
-/// Days from today on that are filled before those that are past.
+/// The number of days from today that are filled with events before past days are used.
 const AHEAD: i64 = 60;
 
-/// What everybody gets.
+/// The objects that every demo user receives.
 pub(super) struct Patterns(Vec<(String, Facts)>);
 
 impl Patterns {
-    /// Takes a while for many.
+    /// Generates the objects, which is slow for large counts.
     pub(super) fn new(events: u32, contacts: u32, now: Timestamp) -> Result<Self, Problem> {
         Self::read(events, contacts, now).map_err(|error| Problem::internal(&error.to_string()))
     }
@@ -34,7 +35,7 @@ impl Patterns {
         let (zones, mut all) = (Zones::default(), Vec::new());
         let events: String = (0..events).map(|number| event(number, now)).collect();
         let file = format!("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n{events}END:VCALENDAR\r\n");
-        // each with its time zone, as programs write them
+        // Each event carries its time zone, as clients would write it.
         for text in files::split(file.as_bytes(), &zones, String::new)? {
             let facts = facts(&Calendar::parse(&text)?, &zones)?;
             all.push((String::from_utf8_lossy(&text).into_owned(), facts));
@@ -46,7 +47,7 @@ impl Patterns {
         Ok(Self(all))
     }
 
-    /// Puts all of them into each of these mailboxes.
+    /// Stores all objects in each of `mailboxes`.
     pub(super) async fn store(
         &self,
         stores: &Stores,
@@ -92,7 +93,8 @@ impl Patterns {
     }
 }
 
-/// Two a day. One in ten is a series, and one in five hundred a series without an end.
+/// Generates an event. There are two per day. One in ten recurs, and one in five hundred recurs
+/// indefinitely.
 fn event(number: u32, now: Timestamp) -> String {
     let day = i64::from(number / 2);
     let day = if day < AHEAD { day } else { AHEAD - 1 - day };
@@ -115,7 +117,7 @@ fn event(number: u32, now: Timestamp) -> String {
 }
 
 fn contact(number: u32) -> String {
-    // not the names that the first users have
+    // The offset avoids the names of the first users.
     let (given, surname) = names(number * 27 + 100);
     let address = format!("{given}.{surname}.{number}@customer.example").to_lowercase();
     format!(

@@ -1,4 +1,4 @@
-//! Setting up devices in one step.
+//! Serves the configuration profile that sets up an Apple device in one step.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::{
     profile::{CONTENT_TYPE, Ports, Profile, SignError, sign},
 };
 
-/// A configuration profile for iPhone, iPad and Mac: mail, calendars, contacts and the address book of the caller. There is no password
-/// in it.
+/// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
+/// calendars, contacts and address book. The profile contains no password.
 #[utoipa::path(get, path = "/session/apple-profile", tag = "session",
     responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
 pub(crate) async fn apple_profile(
@@ -24,7 +24,7 @@ pub(crate) async fn apple_profile(
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    // by the name that people use, which outlives a node
+    // Prefer the host name that the client used, because it outlives any single node.
     let asked = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let asked = asked.split(':').next().unwrap_or_default();
     let is_good = context.tls.presented().is_some_and(|presented| presented.is_for(asked));
@@ -54,7 +54,7 @@ pub(crate) async fn apple_profile(
     let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
     let at = UtcDateTime::from_unix_timestamp(now).unwrap_or(UtcDateTime::UNIX_EPOCH);
     let signed = context.tls.keys().iter().map(|key| sign(&plist, key, at)).find(|signed| {
-        // another certificate may have a key that devices know
+        // Another certificate may have a key type that devices support.
         !matches!(signed, Err(SignError::Kind))
     });
     let file = match signed {

@@ -1,4 +1,4 @@
-//! Mail domains.
+//! Mail domain endpoints.
 
 use std::sync::Arc;
 
@@ -13,29 +13,29 @@ use crate::{Caller, Context, Input, Problem, problem::At, validate};
 /// A mail domain.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct DomainView {
-    /// Its id.
+    /// The domain ID.
     id: Uuid,
-    /// Its name.
+    /// The domain name.
     name: String,
     /// Other names for the same domain.
     aliases: Vec<String>,
-    /// Whether names without a domain belong here. Exactly one domain is primary.
+    /// Whether names without a domain belong to this domain. Exactly one domain is primary.
     primary: bool,
     /// Description for administrators.
     description: String,
-    /// Accounts in it.
+    /// The number of accounts in the domain.
     accounts: usize,
 }
 
-/// A domain to make or to change.
+/// A domain to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct DomainInput {
-    /// Its name. A changed name is a rename: the old one stays as an alias.
+    /// The domain name. Changing it renames the domain and keeps the old name as an alias.
     name: String,
     /// Other names for the same domain.
     #[serde(default)]
     aliases: Vec<String>,
-    /// Whether it becomes the primary domain.
+    /// Whether the domain becomes the primary domain.
     #[serde(default)]
     primary: bool,
     /// Description for administrators.
@@ -101,7 +101,7 @@ pub(crate) async fn list_domains(
     Json(seen.map(|domain| DomainView::of(&context, domain)).collect())
 }
 
-/// One domain.
+/// Returns a domain.
 #[utoipa::path(get, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = DomainView)))]
 pub(crate) async fn get_domain(
@@ -112,7 +112,7 @@ pub(crate) async fn get_domain(
     Ok(Json(DomainView::of(&context, &*find(&context, &caller, id)?)))
 }
 
-/// Makes a domain.
+/// Creates a domain.
 #[utoipa::path(post, path = "/domains", tag = "domains", request_body = DomainInput,
     responses((status = 201, body = DomainView)))]
 pub(crate) async fn create_domain(
@@ -124,7 +124,7 @@ pub(crate) async fn create_domain(
     Ok((StatusCode::CREATED, put(&context, &caller, domain).await?))
 }
 
-/// Changes or renames a domain.
+/// Updates or renames a domain.
 #[utoipa::path(put, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     request_body = DomainInput, responses((status = 200, body = DomainView)))]
 pub(crate) async fn update_domain(
@@ -141,7 +141,7 @@ pub(crate) async fn update_domain(
     put(&context, &caller, input.domain(before.id)?).await
 }
 
-/// Removes a domain without accounts.
+/// Removes a domain. The domain must have no accounts.
 #[utoipa::path(delete, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_domain(

@@ -1,4 +1,4 @@
-//! Moving out: a mailbox or a domain as files.
+//! Exports a mailbox or a whole domain as files.
 
 use std::sync::Arc;
 
@@ -22,23 +22,24 @@ use crate::{
     problem::{At, Params},
 };
 
-/// Most exports of one person at a time on this node: each holds some messages in memory for as long as it is not taken.
+/// The maximum number of concurrent exports per user on this node. Each export buffers some
+/// messages until the client reads them.
 const AT_ONCE: usize = 3;
 static RUNNING: Mutex<Vec<Option<AccountId>>> = Mutex::new(Vec::new());
 
-/// How it is written.
+/// The format of an export.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct How {
-    /// Of mail; mbox if missing.
+    /// The mail format. The default is mbox.
     #[param(inline)]
     format: Option<Format>,
-    /// Of the files; ZIP if missing.
+    /// The archive format. The default is ZIP.
     #[param(inline)]
     packing: Option<Packing>,
 }
 
-/// A place in [`RUNNING`].
+/// An entry in [`RUNNING_EXPORTS`], which is removed on drop.
 struct Turn(Option<AccountId>);
 
 impl Turn {
@@ -64,7 +65,8 @@ impl Drop for Turn {
     }
 }
 
-/// `what`: for the audit log. `name`: of the file.
+/// Streams an export of `mailboxes`. `what` describes it in the audit log, and `name` is used for
+/// the file name.
 async fn export(
     context: &Context,
     caller: &Caller,
@@ -84,7 +86,7 @@ async fn export(
         return Err(Problem::invalid("format", text)
             .remedy("Take mbox, or have it written by `posthouse export`."));
     }
-    // first, so that nobody reads it unnoticed
+    // Write the audit entry first, so that no export goes unrecorded.
     context
         .directory
         .change(caller.actor.clone(), Change::Audit(format!("exported {what} {name}")))
@@ -98,13 +100,13 @@ async fn export(
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
-        // it is compressed, or stays on the machine
+        // The export is either compressed already or read on this machine.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
     Ok((headers, Body::from_stream(pieces)).into_response())
 }
 
-/// What a mailbox is called, if the caller may read it.
+/// Checks that the caller may read the account's mailbox and returns its name.
 fn opened(context: &Context, caller: &Caller, account: &Account) -> Result<String, Problem> {
     if !caller.sees(account.domain) || context.directory.store_of(account.id).is_none() {
         return Err(Problem::not_found("mailbox"));
@@ -113,7 +115,8 @@ fn opened(context: &Context, caller: &Caller, account: &Account) -> Result<Strin
     Ok(accounts::qualified(context, account))
 }
 
-/// The caller's mail, calendars and contacts as a ZIP file. The audit log says so.
+/// Exports the caller's mail, calendars and contacts as a ZIP file. The export is recorded in the
+/// audit log.
 #[utoipa::path(get, path = "/session/export", tag = "session", params(How),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_own_mailbox(
@@ -139,7 +142,8 @@ pub(crate) async fn export_own_mailbox(
     .await
 }
 
-/// The mailbox of a user, a room or the public folders, or one that is kept, as a ZIP file. The audit log says who took it.
+/// Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
+/// file. The export is recorded in the audit log.
 #[utoipa::path(get, path = "/mailboxes/{id}/export", tag = "users", params(("id" = Uuid, Path), How),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_mailbox(
@@ -152,7 +156,7 @@ pub(crate) async fn export_mailbox(
         Some(account) => opened(&context, &caller, &account),
         None => kept::find_to_open(&context, &caller, id),
     };
-    // the same for all that is none of the caller's
+    // Return the same error for every mailbox that is not visible to the caller.
     let name = name.map_err(|problem| {
         if problem.status == StatusCode::NOT_FOUND.as_u16() {
             Problem::not_found("mailbox")
@@ -164,8 +168,9 @@ pub(crate) async fn export_mailbox(
         .await
 }
 
-/// All mailboxes of a domain, the kept ones too, as a ZIP file. Refused if one is that of an administrator above the caller. The audit
-/// log says who took it.
+/// Exports all mailboxes of a domain, including retained ones, as a ZIP file. The request is
+/// rejected if any of them belongs to an administrator with higher rights than the caller. The
+/// export is recorded in the audit log.
 #[utoipa::path(get, path = "/domains/{id}/export", tag = "domains", params(("id" = Uuid, Path), How),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_domain(

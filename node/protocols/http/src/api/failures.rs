@@ -1,4 +1,4 @@
-//! Failed sign-ons with explanations, of all nodes: each remembers its own.
+//! Failed logins with their diagnoses. Each node records its own, and this module merges them.
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -9,13 +9,13 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{Context, Problem, problem::Params, validate};
 
-/// Which failures.
+/// The failures to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Filter {
-    /// Only of this name or principal.
+    /// Matches only this login name or principal.
     name: Option<String>,
-    /// At most so many, up to 500.
+    /// The maximum number of failures, up to 500.
     #[serde(default = "Filter::default_limit")]
     limit: usize,
 }
@@ -28,33 +28,34 @@ impl Filter {
     }
 }
 
-/// A failed sign-on, as nodes tell it to each other and to administrators.
+/// A failed sign-in, as reported between nodes and to administrators.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct FailureView {
-    /// Host name of the node where it failed.
+    /// The host name of the node on which the sign-in failed.
     node: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the failure, in milliseconds since the Unix epoch.
     at: u64,
-    /// Which service.
+    /// The service.
     service: String,
-    /// From where.
+    /// The client's IP address.
     address: String,
-    /// Mechanism.
+    /// The authentication mechanism.
     mechanism: String,
     /// Name or principal that was tried.
     name: String,
-    /// Why it failed.
+    /// The reason for the failure.
     reason: String,
-    /// Causes as the guide lists them, such as `wrong-password`.
+    /// The cause codes as listed in the guide, such as `wrong-password`.
     codes: Vec<String>,
-    /// What was found out, one sentence each.
+    /// The diagnostic findings, one sentence each.
     findings: Vec<String>,
-    /// What to do, one sentence each.
+    /// The suggested remedies, one sentence each.
     remedies: Vec<String>,
 }
 
 impl FailureView {
-    /// The newest failures that the node called `host` remembers, only of `name` if given; at most `limit`, which is bounded.
+    /// Returns the newest failures recorded on the node `host`, optionally only those of `name`.
+    /// `limit` is capped.
     pub fn newest(auth: &Authenticator, host: &str, name: Option<&str>, limit: usize) -> Vec<Self> {
         let records = auth.failures(name, limit.min(Filter::MAX)).into_iter();
         records.map(|record| Self::of(record, host)).collect()
@@ -76,16 +77,18 @@ impl FailureView {
     }
 }
 
-/// Failed sign-ons of all nodes.
+/// The failed sign-ins of all nodes.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct FailureList {
-    /// Newest first.
+    /// The failures, newest first.
     pub items: Vec<FailureView>,
-    /// Host names of nodes that did not say what failed there: they cannot be reached, or run an older program.
+    /// The host names of nodes that did not report their failures, because they are unreachable or
+    /// run an older version.
     pub silent: Vec<String>,
 }
 
-/// Newest first, at most `limit`, of this node and of all others that answer within moments.
+/// Returns up to `limit` failures, newest first, from this node and all others that respond
+/// promptly.
 pub(crate) async fn everywhere(context: &Context, name: Option<&str>, limit: usize) -> FailureList {
     let mut all = context.cluster.failures(name.map(str::to_owned), limit).await;
     all.items.extend(FailureView::newest(&context.auth, &context.host, name, limit));
@@ -94,7 +97,7 @@ pub(crate) async fn everywhere(context: &Context, name: Option<&str>, limit: usi
     all
 }
 
-/// Lists the newest failed sign-ons of all nodes, with why and what to do.
+/// Lists the newest failed sign-ins of all nodes, with causes and remedies.
 #[utoipa::path(get, path = "/failures", tag = "kerberos", params(Filter),
     responses((status = 200, body = FailureList)))]
 pub(crate) async fn list_failures(

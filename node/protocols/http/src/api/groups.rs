@@ -1,4 +1,4 @@
-//! Groups.
+//! Group endpoints.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -28,15 +28,16 @@ pub(crate) struct GroupView {
     account: AccountView,
     /// Number of direct members.
     member_count: usize,
-    /// Rights that members get.
+    /// The rights that members receive.
     rights: RightsName,
-    /// Whether members send and receive mail inside their own domain only.
+    /// Whether members can exchange mail only within their own domain.
     own_domain_only: bool,
-    /// Whether members may send mail with the addresses of the group.
+    /// Whether members may send mail from the group's addresses.
     members_may_send_as: bool,
-    /// Who may write to the addresses of the group.
+    /// The senders who may send mail to the group.
     senders: Senders,
-    /// Whether that was decided here. If not, it is what the directory says that the group comes from, or everybody.
+    /// Whether `senders` was set locally. Otherwise it comes from the group's external directory,
+    /// or allows anyone.
     senders_decided_here: bool,
 }
 
@@ -45,35 +46,35 @@ pub(crate) struct GroupView {
 pub(crate) struct GroupDetail {
     #[serde(flatten)]
     group: GroupView,
-    /// Direct members, as far as the caller sees them.
+    /// The direct members that are visible to the caller.
     members: Vec<Member>,
 }
 
 /// A member of a group.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Member {
-    /// Its id.
+    /// The account ID.
     id: Uuid,
     /// `user`, `group` or `contact`.
     kind: &'static str,
-    /// Its name.
+    /// The account name.
     name: String,
-    /// How it is shown.
+    /// The display name.
     display_name: String,
-    /// Its address.
+    /// The primary address.
     mail: String,
 }
 
 /// A page of groups.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct GroupPage {
-    /// The page.
+    /// The groups on this page.
     items: Vec<GroupView>,
-    /// How many there are in all.
+    /// The total number of groups.
     total: usize,
 }
 
-/// A group to make or to change.
+/// A group to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct GroupInput {
     #[serde(flatten)]
@@ -81,16 +82,18 @@ pub(crate) struct GroupInput {
     /// Direct members: users, groups, contacts.
     #[serde(default)]
     members: Vec<Uuid>,
-    /// Rights that members get.
+    /// The rights that members receive.
     #[serde(default)]
     rights: RightsName,
-    /// Whether members send and receive mail inside their own domain only.
+    /// Whether members can exchange mail only within their own domain.
     #[serde(default)]
     own_domain_only: bool,
-    /// Whether members may send mail with the addresses of the group; missing leaves it as it is, at first no.
+    /// Whether members may send mail from the group's addresses. If omitted, the value is
+    /// unchanged; a new group starts with false.
     #[serde(default)]
     members_may_send_as: Option<bool>,
-    /// Who may write to the addresses of the group; missing leaves it as it is, at first everybody.
+    /// The senders who may send mail to the group. If omitted, the value is unchanged; a new group
+    /// accepts mail from anyone.
     #[serde(default)]
     senders: Option<Senders>,
 }
@@ -142,7 +145,7 @@ fn info(account: &Account) -> GroupInfo {
     }
 }
 
-/// Members that the caller may put into a group. Those that were there before and that the caller does not see stay.
+/// Validates the requested members. Existing members that are not visible to the caller are kept.
 fn members(
     context: &Context,
     caller: &Caller,
@@ -168,7 +171,8 @@ fn members(
     Ok(members)
 }
 
-/// What members may send and receive, and as whom.
+/// Returns the changes to the members' mail limits, their send-as permission and the group's sender
+/// restrictions.
 fn mail_of_members(
     context: &Context,
     caller: &Caller,
@@ -198,7 +202,7 @@ pub(crate) async fn list_groups(
     Json(GroupPage { items, total })
 }
 
-/// One group with its members.
+/// Returns a group with its members.
 #[utoipa::path(get, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn get_group(
@@ -210,7 +214,7 @@ pub(crate) async fn get_group(
     Ok(Json(GroupDetail::of(&context, &caller, &account)))
 }
 
-/// Makes a group. It gets mail only if it has an address.
+/// Creates a group. The group receives mail only if it has an address.
 #[utoipa::path(post, path = "/groups", tag = "groups", request_body = GroupInput,
     responses((status = 201, body = GroupDetail)))]
 pub(crate) async fn create_group(
@@ -229,7 +233,7 @@ pub(crate) async fn create_group(
     Ok((StatusCode::CREATED, Json(GroupDetail::of(&context, &caller, &account))))
 }
 
-/// Changes a group.
+/// Updates a group.
 #[utoipa::path(put, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     request_body = GroupInput, responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn update_group(
@@ -250,18 +254,19 @@ pub(crate) async fn update_group(
     Ok(Json(GroupDetail::of(&context, &caller, &account)))
 }
 
-/// Who comes into a group and who goes.
+/// The members to add to and remove from a group.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct MemberChange {
-    /// Accounts to put in: users, groups, contacts.
+    /// The users, groups and contacts to add.
     #[serde(default)]
     add: Vec<Uuid>,
-    /// Accounts to take out.
+    /// The accounts to remove.
     #[serde(default)]
     remove: Vec<Uuid>,
 }
 
-/// Puts accounts into a group and takes others out; who else is in it stays, whatever others change at the same time.
+/// Adds and removes group members. Other members are unaffected, even if they are changed
+/// concurrently.
 #[utoipa::path(post, path = "/groups/{id}/members", tag = "groups", params(("id" = Uuid, Path)),
     request_body = MemberChange, responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn change_members(
@@ -278,7 +283,8 @@ pub(crate) async fn change_members(
     Ok(Json(GroupDetail::of(&context, &caller, &group)))
 }
 
-/// What puts accounts that the caller sees into a local group and takes others out, if the caller may do that.
+/// Checks the caller's rights and returns the change that adds and removes members of a local
+/// group. The accounts must be visible to the caller.
 pub(super) fn member_change(
     context: &Context,
     caller: &Caller,
@@ -296,7 +302,7 @@ pub(super) fn member_change(
     Ok(accounts::edit_members(context, &group, add, remove))
 }
 
-/// Removes a group; its members stay.
+/// Removes a group, but not its members.
 #[utoipa::path(delete, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_group(

@@ -1,5 +1,5 @@
-//! Local users made from a table, which may be one of a directory's users. A table may be sent again: who is there already is
-//! passed over.
+//! Imports local users from a table, which can also be generated from an external directory.
+//! Existing users are skipped, so a table can be submitted again.
 
 mod columns;
 mod csv;
@@ -26,43 +26,48 @@ use self::{judge::Judge, lists::Lists, table::Table};
 use super::users;
 use crate::{Caller, Context, Input, MAX_BODY, Problem};
 
-/// Most users that are made by one request; hashing a password takes a while.
+/// The maximum number of users that one request creates. Password hashing is slow.
 const MAX_MADE: usize = 100;
 
-/// Largest request with a table in bytes. A file of [`MAX_BODY`] becomes longer on the way: in UTF-8 up to three times, and JSON doubles
-/// quotation marks and ends of lines.
+/// The maximum size of a request that contains a table. A file of [`MAX_BODY`] bytes can triple in
+/// size when it is converted to UTF-8, and JSON escaping doubles quotation marks and line breaks.
 pub(super) const MAX_TABLE: usize = 4 * MAX_BODY;
 
-/// Lines after which others get their turn.
+/// The number of rows after which the task yields to the runtime.
 const TURN: usize = 100;
 
 /// A table of users.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ImportInput {
-    /// The text of the file; `POST /users/import/text` makes it of one that is not UTF-8. The first line names the columns: Name
-    /// (needed), Password, FullName, Description, MailAddress, Groups, and GivenName, Surname, Title, Department, Company, Office,
-    /// Phone, Mobile, Fax, HomePhone, PostalAddress. Names that exports of other mail servers have for them are known too.
-    /// It may also be a table of groups (with Members) or of aliases (with Target), Kerio's `users.cfg`, what Zimbra's `zmprov` prints,
-    /// a passwd-file, or `aliases` or `virtual` of Postfix.
+    /// The text of the file. Use `POST /users/import/text` to convert a file that is not UTF-8. The
+    /// first line names the columns: Name (required), Password, FullName, Description, MailAddress,
+    /// Groups, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax,
+    /// HomePhone and PostalAddress. The column names in exports of other mail servers are also
+    /// recognised. The text can also be a table of groups (with Members) or aliases (with Target),
+    /// Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases`
+    /// or `virtual` file.
     text: String,
-    /// Domain of the users whose names have none; the primary one if missing.
+    /// The domain for names that have none. The default is the primary domain.
     #[serde(default)]
     domain: Option<Uuid>,
-    /// Template for them.
+    /// The template to apply to the new users.
     #[serde(default)]
     template: Option<Uuid>,
-    /// Lines of the file whose users are made, at most 100 at a time; empty: none are, it is only checked.
+    /// The numbers of the rows to import, at most 100 per request. If the list is empty, the table
+    /// is only validated.
     #[serde(default)]
     make: Vec<usize>,
-    /// Give a password to those that the table gives none; the answer has it, once.
+    /// Generates a password for each user who has none in the table. It appears only in this
+    /// response.
     #[serde(default)]
     generate_passwords: bool,
-    /// Make the groups that the column Groups names and that are not there. They get lines of their own, behind the last.
+    /// Creates the missing groups that the Groups column names. They are added as extra rows after
+    /// the last one.
     #[serde(default)]
     make_groups: Option<bool>,
 }
 
-/// What a line is of.
+/// The kind of account in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RowKind {
@@ -70,57 +75,58 @@ pub(crate) enum RowKind {
     User,
     /// A group.
     Group,
-    /// An alias; also a list with members outside.
+    /// An alias, or a list with external members.
     Alias,
 }
 
-/// What becomes of a line.
+/// The import status of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RowState {
-    /// It can be made.
+    /// The account can be created.
     New,
-    /// It was made by this request.
+    /// The account was created by this request.
     Made,
-    /// There is a user of that name already.
+    /// An account with this name already exists.
     Exists,
-    /// It cannot be made.
+    /// The account cannot be created.
     Bad,
 }
 
-/// A line of the table. Deliberately without Debug.
+/// A row of the table.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ImportRow {
-    /// Line of a table of users, as a spreadsheet counts it; of other files, a number. Lines are to be made in this order.
+    /// The spreadsheet row number for a table of users, or a sequence number for other files. Rows
+    /// must be imported in this order.
     line: usize,
-    /// What it is.
+    /// The kind of account.
     kind: RowKind,
-    /// Login name; with its domain if that is not the one of the others.
+    /// The login name. It includes the domain if that differs from the domain of the import.
     name: String,
-    /// Name as it is shown.
+    /// The display name.
     display_name: String,
-    /// What becomes of it.
+    /// The import status.
     state: RowState,
-    /// Why it cannot be made; empty otherwise.
+    /// The reason why the account cannot be created; otherwise empty.
     problem: String,
-    /// The password that was generated; only when the user was made.
+    /// The generated password. It is present only if the user was created.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = Password)]
     password: Option<String>,
 }
 
-/// What a table holds.
+/// The result of validating or importing a table.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ImportReport {
-    /// Columns that are not known and not read.
+    /// The columns that were not recognised and are ignored.
     unknown_columns: Vec<String>,
-    /// What stands out, one sentence each.
+    /// Notes about the file, one sentence each.
     notes: Vec<String>,
-    /// The lines; only those that were to be made, if some were.
+    /// The rows. If `make` was given, only those rows are listed.
     rows: Vec<ImportRow>,
 }
 
-/// Checks a table of users, and makes those of some of its lines.
+/// Validates a table of users and imports the selected rows.
 #[utoipa::path(post, path = "/users/import", tag = "users", request_body = ImportInput,
     responses((status = 200, body = ImportReport)))]
 pub(crate) async fn import_users(
@@ -188,7 +194,7 @@ pub(crate) async fn import_users(
     Ok(Json(ImportReport { unknown_columns, notes, rows }))
 }
 
-/// Takes any bytes as a file with users. For fuzzing.
+/// Parses arbitrary bytes as a user file, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
     if let Ok(found) = posthouse_import::charset::read(bytes, None, "test") {

@@ -1,4 +1,5 @@
-//! Membership in directories: joining by one form, keys, names, leaving, and the check-up of sign-on.
+//! Domain membership: joining in one step, key rotation, service principal names, leaving, and the
+//! authentication doctor.
 
 use std::sync::Arc;
 
@@ -20,21 +21,23 @@ use crate::{
     validate,
 };
 
-/// Longest list of certificates in bytes.
+/// The maximum size of a list of PEM certificates.
 const CA: usize = 64 * 1024;
 
-/// Where a directory is.
+/// The connection settings of a directory.
 #[derive(Clone, Deserialize, ToSchema)]
 pub(crate) struct DirectoryPlace {
     /// DNS name of the domain, such as `ad.example.test`.
     domain: String,
-    /// Controllers as `host` or `host:port`; empty: found by SRV records.
+    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+    /// through SRV records.
     #[serde(default)]
     controllers: Vec<String>,
-    /// Protection.
+    /// The TLS mode.
     #[serde(default)]
     tls: TlsName,
-    /// Certificates to trust (PEM): those of authorities, or exactly those that controllers show; empty: the system's authorities.
+    /// The certificates to trust (PEM): CA certificates, or exactly those that the controllers
+    /// present. If empty, the system's CAs are used.
     #[serde(default)]
     ca: String,
 }
@@ -60,62 +63,64 @@ impl DirectoryPlace {
     }
 }
 
-/// What was found of a directory, without signing on.
+/// The result of probing a directory without signing in.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct DirectoryLook {
     /// Controllers, in the order in which they are tried.
     controllers: Vec<String>,
-    /// The one that was looked at.
+    /// The controller that was probed.
     controller: String,
     /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
     clock_difference: Option<i64>,
-    /// Whether the controller's certificate is trusted. If not, nothing is sent to it.
+    /// Whether the controller's certificate is trusted. If not, nothing is sent to the controller.
     trusted: bool,
-    /// Why it is not.
+    /// The reason why the certificate is not trusted.
     distrust: String,
-    /// The certificate that an administrator may agree to, after comparing the fingerprint.
+    /// The certificate that an administrator can accept after comparing its fingerprint.
     certificate: Option<ShownCertificate>,
-    /// What the domain trusts, a line each: people of these domains come with sources of their own. Empty while the domain is no source here.
+    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
+    /// own. The list is empty until the domain is configured as a source.
     trusts: Vec<String>,
 }
 
-/// A certificate that a controller shows.
+/// A certificate that a controller presents.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ShownCertificate {
-    /// Whose it is.
+    /// The subject.
     subject: String,
-    /// Who signed it.
+    /// The issuer.
     issuer: String,
     /// SHA-256, in hexadecimal with colons.
     fingerprint: String,
-    /// End of its validity, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     not_after: i64,
-    /// Whether it is that of an authority.
+    /// Whether it is a CA certificate.
     authority: bool,
-    /// The certificate, to be given as `ca`.
+    /// The certificate in PEM format, to be passed as `ca`.
     pem: String,
 }
 
-/// What is needed to join. Deliberately without Debug.
+/// A request to join a domain.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct JoinInput {
     #[serde(flatten)]
     place: DirectoryPlace,
     #[serde(flatten)]
     by: AdministratorInput,
-    /// Mail domain that accounts are mapped into; the primary one if missing.
+    /// The mail domain into which accounts are mapped. The default is the primary domain.
     #[serde(default)]
     mail_domain: Option<Uuid>,
     /// NetBIOS name of the machine account.
     #[serde(default = "JoinInput::default_computer")]
     computer: String,
-    /// Container, as a distinguished name or relative to the domain; empty: the domain's usual one.
+    /// The container, as a distinguished name or relative to the domain. If empty, the domain's
+    /// default container is used.
     #[serde(default)]
     ou: String,
     /// Host names that clients use besides those of the nodes.
     #[serde(default)]
     names: Vec<String>,
-    /// Whether an account of that name may be taken over; it gets a new password.
+    /// Whether an existing account with this name may be taken over. Its password is then reset.
     #[serde(default)]
     replace: bool,
 }
@@ -126,12 +131,12 @@ impl JoinInput {
     }
 }
 
-/// An administrator of the directory. The password is used once and not kept.
+/// A directory administrator's credentials. The password is used once and is not stored.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AdministratorInput {
     /// `Administrator`, `user@domain` or `DOMAIN\user`.
     user: String,
-    /// His password.
+    /// The administrator's password.
     #[schema(format = Password, value_type = String)]
     password: Zeroizing<String>,
 }
@@ -152,7 +157,7 @@ impl AdministratorInput {
 /// A machine account.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MembershipView {
-    /// The source that reads the directory with it.
+    /// The ID of the source that uses this account to read the directory.
     id: Uuid,
     /// DNS name of the domain.
     domain: String,
@@ -164,19 +169,19 @@ pub(crate) struct MembershipView {
     account: String,
     /// Distinguished name.
     dn: String,
-    /// Host names that tickets are taken for.
+    /// The host names for which Kerberos tickets are accepted.
     hosts: Vec<String>,
-    /// Those of them that are not nodes.
+    /// The entries of `hosts` that are not nodes.
     names: Vec<String>,
-    /// Service principal names that are missing in the directory for want of rights.
+    /// The service principal names that could not be registered because of insufficient rights.
     missing: Vec<String>,
     /// Version of the key.
     key_version: u32,
-    /// When its password was set, in milliseconds since 1970.
+    /// When the account's password was set, in milliseconds since the Unix epoch.
     password_set: u64,
-    /// Former keys that are still taken.
+    /// The versions of previous keys that are still accepted.
     former_keys: Vec<u32>,
-    /// When it was joined, in milliseconds since 1970.
+    /// When the domain was joined, in milliseconds since the Unix epoch.
     joined: u64,
 }
 
@@ -200,72 +205,77 @@ impl MembershipView {
     }
 }
 
-/// What came of joining.
+/// The result of joining a domain.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct JoinedView {
     #[serde(flatten)]
     membership: MembershipView,
-    /// Whether the account is new, and not taken over.
+    /// Whether the account was created rather than taken over.
     created: bool,
-    /// The principal that signed on with a ticket, for a proof.
+    /// The principal that signed in with a Kerberos ticket to verify the join.
     proven: String,
-    /// Entries of the keytab: never the keys.
+    /// The keytab entries, without their keys.
     keytab: Vec<String>,
-    /// What the domain trusts, a line each: people of these domains come with sources of their own.
+    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
+    /// own.
     trusts: Vec<String>,
-    /// What the administrator should know.
+    /// Warnings for the administrator.
     warnings: Vec<String>,
 }
 
-/// How to change the machine's password.
+/// Options for changing the machine account's password.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Rotation {
-    /// Refuse tickets with former keys from now on, as after a theft: clients need new ones.
+    /// Rejects tickets for previous keys immediately, for example after a compromise. Clients then
+    /// need new tickets.
     #[serde(default)]
     now: bool,
 }
 
-/// What came of changing the machine's password.
+/// The result of changing the machine account's password.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RotatedView {
-    /// Version of the key until now.
+    /// The previous key version.
     before: u32,
-    /// Version of the key from now on.
+    /// The new key version.
     after: u32,
-    /// Until when tickets with the former key are taken, in milliseconds since 1970.
+    /// The time until which tickets for the previous key are accepted, in milliseconds since the
+    /// Unix epoch.
     overlap_until: u64,
 }
 
-/// How to leave.
+/// Options for leaving a domain.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct LeaveInput {
-    /// Who removes the machine account; missing: it stays in the directory.
+    /// The administrator who deletes the machine account. If omitted, the account stays in the
+    /// directory.
     #[serde(default)]
     by: Option<AdministratorInput>,
-    /// Keep the source, switched off, and its accounts as they are; otherwise they are disabled and stay with their mail.
+    /// Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
+    /// are disabled and keep their mail.
     #[serde(default)]
     keep_source: bool,
 }
 
-/// Whose names to set.
+/// A request to register service principal names.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct NamesInput {
     #[serde(flatten)]
     by: AdministratorInput,
-    /// Host names that clients use besides those of the nodes; missing: as they are.
+    /// Host names that clients use besides those of the nodes. If omitted, they are unchanged.
     #[serde(default)]
     names: Option<Vec<String>>,
 }
 
-/// What was not done, and what the administrator should know.
+/// Steps that were not completed, and notes for the administrator.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NotesView {
     /// One sentence or name each.
     notes: Vec<String>,
 }
 
-/// For which account commands are asked.
+/// The machine account for which to generate commands.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct CommandsQuery {
@@ -274,32 +284,32 @@ pub(crate) struct CommandsQuery {
     /// Name of the account.
     #[serde(default = "JoinInput::default_computer")]
     computer: String,
-    /// Host names that clients use besides those of the nodes, with commas between them.
+    /// Comma-separated host names that clients use besides those of the nodes.
     #[serde(default)]
     names: String,
 }
 
-/// Commands for an administrator of the domain, where this cluster may not make its account itself.
+/// Commands for a domain administrator, for use when this cluster may not create its own account.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct CommandsView {
-    /// Where they are run.
+    /// Where to run the commands.
     title: &'static str,
-    /// One a line.
+    /// The commands, one per line.
     lines: Vec<String>,
 }
 
-/// One check of what sign-on rests on.
+/// The result of one check of the authentication set-up.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct FindingView {
-    /// What was looked at.
+    /// The name of the check.
     check: &'static str,
-    /// Of which directory; empty for the node itself.
+    /// The directory that was checked; empty for the node itself.
     directory: String,
     /// `ok`, `warning` or `failed`.
     verdict: &'static str,
-    /// What was found.
+    /// The finding.
     detail: String,
-    /// What to do; empty where all is well.
+    /// The suggested remedy; empty if the check passed.
     remedy: String,
 }
 
@@ -382,7 +392,7 @@ pub(crate) async fn list_directories(
     Json(of(&context).members().into_iter().map(MembershipView::of).collect())
 }
 
-/// Finds a directory and looks at controllers, clock and certificate. No password is sent.
+/// Discovers a directory and checks its controllers, clock and certificate. No password is sent.
 #[utoipa::path(post, path = "/directories/look", tag = "directories", request_body = DirectoryPlace,
     responses((status = 200, body = DirectoryLook)))]
 pub(crate) async fn look_at_directory(
@@ -411,7 +421,8 @@ pub(crate) async fn look_at_directory(
     }))
 }
 
-/// Joins a directory: machine account, names, keys, a test sign-on, and a source that reads with the account.
+/// Joins a directory. This creates the machine account, its service principal names and its keys,
+/// tests a sign-in, and adds a source that uses the account.
 #[utoipa::path(post, path = "/directories", tag = "directories", request_body = JoinInput,
     responses((status = 201, body = JoinedView)))]
 pub(crate) async fn join_directory(
@@ -443,7 +454,8 @@ pub(crate) async fn join_directory(
     ))
 }
 
-/// Gives the machine account a new password; tickets with the former key are taken for some time.
+/// Changes the machine account's password. Tickets for the previous key are accepted for a limited
+/// time.
 #[utoipa::path(post, path = "/directories/{id}/rotate", tag = "directories", params(("id" = Uuid, Path), Rotation),
     responses((status = 200, body = RotatedView)))]
 pub(crate) async fn rotate_directory_key(
@@ -461,7 +473,8 @@ pub(crate) async fn rotate_directory_key(
     }))
 }
 
-/// Sets the service principal names of all hosts with an administrator's rights; returns those that are still missing.
+/// Registers the service principal names of all hosts with an administrator's credentials, and
+/// returns those that are still missing.
 #[utoipa::path(post, path = "/directories/{id}/names", tag = "directories", params(("id" = Uuid, Path)),
     request_body = NamesInput, responses((status = 200, body = NotesView)))]
 pub(crate) async fn set_directory_names(
@@ -491,7 +504,8 @@ pub(crate) async fn leave_directory(
     Ok(Json(NotesView { notes: left.map_err(problem)? }))
 }
 
-/// Commands for an administrator of the domain, where this cluster may not make its account itself.
+/// Returns commands for a domain administrator, for use when this cluster may not create its own
+/// account.
 #[utoipa::path(get, path = "/directories/commands", tag = "directories", params(CommandsQuery),
     responses((status = 200, body = Vec<CommandsView>)))]
 pub(crate) async fn directory_commands(
@@ -507,7 +521,8 @@ pub(crate) async fn directory_commands(
     Ok(Json(commands.into_iter().map(view).collect()))
 }
 
-/// Looks at everything that sign-on rests on: controllers, clock, certificates, keys, names, passwords, readings.
+/// Checks everything on which signing in depends: controllers, clock, certificates, keys, names,
+/// passwords and directory syncs.
 #[utoipa::path(get, path = "/doctor", tag = "directories",
     responses((status = 200, body = Vec<FindingView>)))]
 pub(crate) async fn doctor(State(context): State<Arc<Context>>) -> Json<Vec<FindingView>> {
@@ -515,7 +530,7 @@ pub(crate) async fn doctor(State(context): State<Arc<Context>>) -> Json<Vec<Find
     Json(findings.into_iter().map(FindingView::of).collect())
 }
 
-/// Host names, each once checked: they become parts of commands and of principals.
+/// Validates host names, which become part of commands and principals.
 pub(super) fn hosts(field: &str, names: &[String]) -> Result<Vec<String>, Problem> {
     validate::lines(field, names)?.iter().map(|name| host(field, name)).collect()
 }

@@ -1,4 +1,5 @@
-//! How long mail stays: the days of the bin and clean-out by age, for all, for a domain and for a user.
+//! Retention policies: how long recoverable items are kept and when mail expires, globally, per
+//! domain and per user.
 
 use std::sync::Arc;
 
@@ -34,27 +35,27 @@ impl From<Error> for Problem {
     }
 }
 
-/// How long mail stays.
+/// A retention policy.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct KeepingView {
-    /// What is set here.
+    /// The values set at this level.
     set: KeepingRules,
-    /// What holds where nothing is set here.
+    /// The inherited values, which apply where nothing is set at this level.
     inherited: KeepingRules,
-    /// With `dry_run`: what would be cleaned out now.
+    /// With `dry_run`, the mail that would be deleted now.
     preview: Option<CleanOutPreview>,
 }
 
-/// Whether it is only a trial.
+/// Selects a dry run.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Trial {
-    /// Save nothing, and say what the rules would clean out now.
+    /// Saves nothing, and reports what the policy would delete now.
     #[serde(default)]
     dry_run: bool,
 }
 
-/// Where rules are set.
+/// The level at which a policy is set: globally, for a domain or for a user.
 struct Place {
     whom: KeepingFor,
     name: String,
@@ -113,7 +114,7 @@ fn cleaner(context: &Context) -> Cleaner<'_> {
     Cleaner { directory: &context.directory, stores: &context.stores, now: context.env.clock.now() }
 }
 
-/// For the audit log.
+/// Describes a policy for the audit log.
 fn words(rules: &Keeping) -> String {
     let Keeping { bin, junk, trash, sent, all, folders } = rules;
     let special =
@@ -128,13 +129,13 @@ fn words(rules: &Keeping) -> String {
     if each.is_empty() { "nothing is set".into() } else { each.join(", ") }
 }
 
-/// How long mail stays in all domains that say nothing else.
+/// Returns the default retention policy for all domains.
 #[utoipa::path(get, path = "/keeping", tag = "keeping", responses((status = 200, body = KeepingView)))]
 pub(crate) async fn get_keeping(State(context): State<Arc<Context>>) -> Json<KeepingView> {
     Place::all().get(&context)
 }
 
-/// Says how long mail stays in all domains that say nothing else.
+/// Sets the default retention policy for all domains.
 #[utoipa::path(put, path = "/keeping", tag = "keeping", params(Trial), request_body = KeepingRules,
     responses((status = 200, body = KeepingView)))]
 pub(crate) async fn put_keeping(
@@ -146,7 +147,7 @@ pub(crate) async fn put_keeping(
     Place::all().put(&context, caller, trial, rules).await
 }
 
-/// How long mail stays in a domain.
+/// Returns the retention policy of a domain.
 #[utoipa::path(get, path = "/domains/{id}/keeping", tag = "keeping", params(("id" = Uuid, Path)),
     responses((status = 200, body = KeepingView)))]
 pub(crate) async fn get_domain_keeping(
@@ -157,7 +158,7 @@ pub(crate) async fn get_domain_keeping(
     Ok(Place::domain(&context, &caller, id)?.get(&context))
 }
 
-/// Says how long mail stays in a domain.
+/// Sets the retention policy of a domain.
 #[utoipa::path(put, path = "/domains/{id}/keeping", tag = "keeping", params(("id" = Uuid, Path), Trial),
     request_body = KeepingRules, responses((status = 200, body = KeepingView)))]
 pub(crate) async fn put_domain_keeping(
@@ -170,7 +171,7 @@ pub(crate) async fn put_domain_keeping(
     Place::domain(&context, &caller, id)?.put(&context, caller, trial, rules).await
 }
 
-/// How long the mail of a user stays.
+/// Returns the retention policy of a user.
 #[utoipa::path(get, path = "/users/{id}/keeping", tag = "keeping", params(("id" = Uuid, Path)),
     responses((status = 200, body = KeepingView)))]
 pub(crate) async fn get_user_keeping(
@@ -182,7 +183,7 @@ pub(crate) async fn get_user_keeping(
     Ok(Place::user(&context, &account).get(&context))
 }
 
-/// Says how long the mail of a user stays. Each value counts before that of the domain.
+/// Sets the retention policy of a user. Each value overrides that of the domain.
 #[utoipa::path(put, path = "/users/{id}/keeping", tag = "keeping", params(("id" = Uuid, Path), Trial),
     request_body = KeepingRules, responses((status = 200, body = KeepingView)))]
 pub(crate) async fn put_user_keeping(
@@ -196,7 +197,7 @@ pub(crate) async fn put_user_keeping(
     Place::user(&context, &account).put(&context, caller, trial, rules).await
 }
 
-/// How long the own mail stays.
+/// Returns the caller's effective retention policy.
 #[utoipa::path(get, path = "/session/keeping", tag = "keeping", responses((status = 200, body = KeepingRules)))]
 pub(crate) async fn own_keeping(
     State(context): State<Arc<Context>>,
@@ -204,18 +205,18 @@ pub(crate) async fn own_keeping(
 ) -> Result<Json<KeepingRules>, Problem> {
     let account = caller.account.ok_or_else(|| Problem::not_found("user"))?;
     let rules = context.directory.keeping(account.id);
-    // there is no bin while a node runs an older program
+    // Recoverable items are unavailable while any node runs an older version.
     let bin = if context.stores.level() < Keeping::LEVEL { 0 } else { rules.bin_days() };
     Ok(Json(Keeping { bin: Some(bin), ..rules }.into()))
 }
 
-/// What the last clean-out has done.
+/// Returns the result of the last retention run.
 #[utoipa::path(get, path = "/clean-out", tag = "keeping", responses((status = 200, body = CleanOutRun)))]
 pub(crate) async fn last_clean_out(State(context): State<Arc<Context>>) -> Json<CleanOutRun> {
     Json(cleaner(&context).last())
 }
 
-/// Lets a clean-out begin within seconds, whenever the last one was.
+/// Starts a retention run within seconds, regardless of when the last one ran.
 #[utoipa::path(post, path = "/clean-out", tag = "keeping", responses((status = 200, body = CleanOutRun)))]
 pub(crate) async fn begin_clean_out(
     State(context): State<Arc<Context>>,

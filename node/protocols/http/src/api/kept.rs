@@ -1,4 +1,4 @@
-//! Mailboxes of users who were removed: listing, opening, giving away, erasing.
+//! Retained mailboxes of removed users: listing, browsing, transferring and erasing them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,21 +28,22 @@ use crate::{
     validate,
 };
 
-/// Mailboxes in one answer.
+/// The number of mailboxes per page.
 const MAX_PAGE: usize = 200;
-/// How long a list waits for the size of one.
+/// How long a listing waits for the size of one mailbox.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Sizes that are asked for together.
+/// The number of mailbox sizes that are requested concurrently.
 const AT_ONCE: usize = 32;
 
-/// The mailbox of a user who was removed.
+/// The retained mailbox of a removed user.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct KeptView {
-    /// The id that the user had.
+    /// The ID of the removed user.
     id: Uuid,
-    /// The address that the user had. Where `removed` is missing, what the messages suggest, or else the id.
+    /// The address of the removed user. If `removed` is null, this is inferred from the messages,
+    /// or else it is the ID.
     mail: String,
-    /// The name in the domain; empty if it is not known.
+    /// The name within the domain; empty if it is not known.
     name: String,
     /// The full name.
     display_name: String,
@@ -50,45 +51,46 @@ pub(crate) struct KeptView {
     domain: Option<Uuid>,
     /// When the user was removed, in milliseconds since the Unix epoch; missing for a mailbox that was found in a store.
     removed: Option<u64>,
-    /// Items in it; missing while its store does not answer.
+    /// The number of items; null while the store is not responding.
     messages: Option<u64>,
-    /// Their size.
+    /// The total size of the items.
     bytes: Option<u64>,
-    /// Whether a hold keeps it from being erased or given to another user.
+    /// Whether a hold prevents the mailbox from being erased or transferred.
     held: bool,
-    /// Who is getting it.
+    /// The transfer in progress, if any.
     successor: Option<SuccessorView>,
 }
 
-/// A page of kept mailboxes, of those who were removed last first.
+/// A page of retained mailboxes, most recently removed first.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct KeptPage {
-    /// The page.
+    /// The mailboxes on this page.
     items: Vec<KeptView>,
-    /// How many there are in all.
+    /// The total number of retained mailboxes.
     total: usize,
 }
 
-/// Which part of a list.
+/// The part of a list to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Part {
-    /// Only what has this in it.
+    /// Matches items that contain this text.
     #[serde(default)]
     search: String,
-    /// Skip so many.
+    /// The number of items to skip.
     #[serde(default)]
     offset: usize,
 }
 
-/// Who gets a kept mailbox.
+/// The target of a mailbox transfer.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct KeptHeir {
-    /// The user.
+    /// The user who receives the mailbox.
     mail_to: Uuid,
 }
 
-/// One without a domain is seen only by those who see all domains.
+/// Returns whether the caller can see a retained mailbox. One without a domain is visible only to
+/// callers who can see all domains.
 fn is_seen(caller: &Caller, kept: &KeptMailbox) -> bool {
     caller.only_domain().is_none_or(|own| kept.domain == Some(own))
 }
@@ -98,7 +100,8 @@ fn find(context: &Context, caller: &Caller, id: Uuid) -> Result<KeptMailbox, Pro
     kept.ok_or_else(|| Problem::not_found("kept mailbox"))
 }
 
-/// The name of a kept mailbox that the caller may open and dispose of: not that of an administrator above the caller.
+/// Checks that the caller may open and dispose of a retained mailbox, and returns its name. Fails
+/// if its user had higher rights than the caller.
 pub(super) fn find_to_open(
     context: &Context,
     caller: &Caller,
@@ -125,12 +128,12 @@ async fn view(context: &Context, id: AccountId, kept: KeptMailbox) -> KeptView {
     }
 }
 
-/// Nothing is shown that the audit log does not have.
+/// Writes an audit entry. No content may be returned unless this succeeds.
 async fn audit(context: &Context, caller: &Caller, text: String) -> Result<(), Problem> {
     Ok(context.directory.change(caller.actor.clone(), Change::Audit(text)).await?)
 }
 
-/// Lists the mailboxes of removed users, 200 at a time.
+/// Lists the retained mailboxes of removed users, 200 per page.
 #[utoipa::path(get, path = "/kept-mailboxes", tag = "keeping", params(Part), responses((status = 200, body = KeptPage)))]
 pub(crate) async fn list_kept(
     State(context): State<Arc<Context>>,
@@ -156,7 +159,7 @@ pub(crate) async fn list_kept(
     Json(KeptPage { items: stream::iter(views).buffered(AT_ONCE).collect().await, total })
 }
 
-/// One kept mailbox.
+/// Returns a retained mailbox.
 #[utoipa::path(get, path = "/kept-mailboxes/{id}", tag = "keeping", params(("id" = Uuid, Path)),
     responses((status = 200, body = KeptView)))]
 pub(crate) async fn get_kept(
@@ -168,7 +171,8 @@ pub(crate) async fn get_kept(
     Ok(Json(view(&context, AccountId(id), kept).await))
 }
 
-/// Erases a kept mailbox for good, with its bin. Refused under a hold.
+/// Permanently erases a retained mailbox, including its recoverable items. The request is rejected
+/// while a hold covers the mailbox.
 #[utoipa::path(delete, path = "/kept-mailboxes/{id}", tag = "keeping", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Erased")))]
 pub(crate) async fn erase_kept(
@@ -181,8 +185,10 @@ pub(crate) async fn erase_kept(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Gives a kept mailbox to a user, as a folder with all folders below it. It leaves the list when all messages are there; asked again
-/// before that, the other user gets what is left. Refused under a hold.
+/// Transfers a retained mailbox into a folder of another user's mailbox, with all its folders as
+/// subfolders. It leaves the list once all messages have been transferred. If the request is
+/// repeated before then with a different user, that user receives the remainder. The request is
+/// rejected while a hold covers the mailbox.
 #[utoipa::path(post, path = "/kept-mailboxes/{id}/give", tag = "keeping", params(("id" = Uuid, Path)),
     request_body = KeptHeir, responses((status = 200, body = SuccessorView)))]
 pub(crate) async fn give_kept(
@@ -191,7 +197,8 @@ pub(crate) async fn give_kept(
     At(id): At<Uuid>,
     Input(input): Input<KeptHeir>,
 ) -> Result<Json<SuccessorView>, Problem> {
-    // on a node that is behind it may still look kept when a user has it again, who would be removed
+    // A lagging node may still list the mailbox as retained after it has been reconnected to a
+    // user, and the transfer would then remove that user.
     posthouse_retention::catch_up(&context.directory).await?;
     let (name, id) = (find_to_open(&context, &caller, id)?, AccountId(id));
     kept::check_not_held(&context.directory, id, &name)?;
@@ -206,7 +213,8 @@ pub(crate) async fn give_kept(
     Ok(Json(SuccessorView::new(&context, succession)))
 }
 
-/// Makes a local user who has the kept mailbox as it is, with its folders, calendars and contacts.
+/// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
+/// contacts.
 #[utoipa::path(post, path = "/kept-mailboxes/{id}/user", tag = "keeping", params(("id" = Uuid, Path)),
     request_body = UserInput, responses((status = 201, body = UserView)))]
 pub(crate) async fn revive_kept(
@@ -215,7 +223,8 @@ pub(crate) async fn revive_kept(
     At(id): At<Uuid>,
     Input(input): Input<UserInput>,
 ) -> Result<(StatusCode, Json<UserView>), Problem> {
-    // nobody who has got it meanwhile is overwritten
+    // Catch up first, so that a user who has been reconnected to the mailbox in the meantime is not
+    // overwritten.
     posthouse_retention::catch_up(&context.directory).await?;
     let (name, id) = (find_to_open(&context, &caller, id)?, AccountId(id));
     kept::check_not_given(&context.directory, id, &name)?;
@@ -224,7 +233,7 @@ pub(crate) async fn revive_kept(
     Ok((StatusCode::CREATED, Json(UserView::of(&context, &account))))
 }
 
-/// The folders of mail of a kept mailbox. Stands in the audit log.
+/// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
 #[utoipa::path(get, path = "/kept-mailboxes/{id}/folders", tag = "keeping", params(("id" = Uuid, Path)),
     responses((status = 200, body = [KeptFolder])))]
 pub(crate) async fn kept_folders(
@@ -238,7 +247,7 @@ pub(crate) async fn kept_folders(
     Ok(Json(folders))
 }
 
-/// Where a folder is, for the audit log.
+/// Checks the caller's access and describes a folder for the audit log.
 async fn place(
     context: &Context,
     caller: &Caller,
@@ -252,7 +261,8 @@ async fn place(
     Ok(format!("{:?} in the kept mailbox of {name}", folder.name))
 }
 
-/// Messages of a folder of a kept mailbox, 50 at a time; `search` looks at subject, sender and recipients. Stands in the audit log.
+/// Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
+/// sender and recipients. The access is recorded in the audit log.
 #[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}", tag = "keeping",
     params(("id" = Uuid, Path), ("folder" = u64, Path), Part), responses((status = 200, body = KeptLines)))]
 pub(crate) async fn kept_messages(
@@ -281,7 +291,7 @@ async fn read(
     Ok(found)
 }
 
-/// One message of a kept mailbox as text. Stands in the audit log.
+/// Returns a message of a retained mailbox as text. The access is recorded in the audit log.
 #[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}/{uid}", tag = "keeping",
     params(("id" = Uuid, Path), ("folder" = u64, Path), ("uid" = u32, Path)), responses((status = 200, body = KeptLetter)))]
 pub(crate) async fn kept_message(
@@ -294,7 +304,8 @@ pub(crate) async fn kept_message(
     letter.map(Json).map_err(|error| Problem::internal(&error.to_string()))
 }
 
-/// The same as a file, with its attachments.
+/// Downloads a message of a retained mailbox as a file, with its attachments. The access is
+/// recorded in the audit log.
 #[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}/{uid}/file", tag = "keeping",
     params(("id" = Uuid, Path), ("folder" = u64, Path), ("uid" = u32, Path)),
     responses((status = 200, description = "The message", content_type = "application/octet-stream")))]

@@ -1,4 +1,4 @@
-//! The keytab: the keys that Kerberos tickets for this domain are made with.
+//! The keytab, which holds the Kerberos service keys of this domain.
 
 use std::sync::Arc;
 
@@ -10,20 +10,20 @@ use uuid::Uuid;
 use super::{join, sources};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// Entries of the keytab: never the keys.
+/// The keytab entries, without their keys.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct KeytabView {
-    /// Principal, key version and encryption type of each entry, in words.
+    /// The principal, key version and encryption type of each entry.
     entries: Vec<String>,
 }
 
-/// Lists the entries of the present keytab.
+/// Lists the entries of the current keytab.
 #[utoipa::path(get, path = "/keytab", tag = "kerberos", responses((status = 200, body = KeytabView)))]
 pub(crate) async fn list_keytab(State(context): State<Arc<Context>>) -> Json<KeytabView> {
     Json(KeytabView { entries: context.auth.keytab() })
 }
 
-/// Takes a keytab into use: the file as it is.
+/// Installs a keytab. The request body is the keytab file.
 #[utoipa::path(put, path = "/keytab", tag = "kerberos",
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = KeytabView)))]
@@ -37,7 +37,7 @@ pub(crate) async fn put_keytab(
     Ok(Json(KeytabView { entries }))
 }
 
-/// Who makes keys, and for which hosts. Deliberately without Debug.
+/// A request to create service keys.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct KeysInput {
     #[serde(flatten)]
@@ -45,12 +45,14 @@ pub(crate) struct KeysInput {
     /// Host names that clients use besides those of the nodes.
     #[serde(default)]
     names: Vec<String>,
-    /// Whether keys that are there already get replaced; tickets with the former ones are refused then.
+    /// Whether existing keys are replaced. Tickets for the previous keys are then rejected.
     #[serde(default)]
     replace: bool,
 }
 
-/// Has an administrator of the realm of an Open Directory make keys for the services of this cluster, and takes them into use. In an Active Directory: makes the keys of the user's account that has their names.
+/// Creates and installs keys for the services of this cluster. For Open Directory, give the
+/// credentials of a realm administrator. For Active Directory, give those of the user account that
+/// holds the service principal names, whose keys are then used.
 #[utoipa::path(post, path = "/sources/{id}/keys", tag = "kerberos", params(("id" = Uuid, Path)),
     request_body = KeysInput, responses((status = 200, body = KeytabView)))]
 pub(crate) async fn make_keys(

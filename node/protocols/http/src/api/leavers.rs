@@ -1,4 +1,4 @@
-//! What becomes of the mail of those who left: for a domain, and for one user where that differs.
+//! Handling of mail for leavers: a policy per domain, with overrides per user.
 
 use std::sync::Arc;
 
@@ -11,48 +11,49 @@ use uuid::Uuid;
 use super::{accounts, aliases, domains};
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// What becomes of the mail.
+/// How mail for a leaver is handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum LeaverChoice {
-    /// What the domain says; for a domain: kept.
+    /// The domain's policy applies. For a domain, this means `keep`.
     #[default]
     Domain,
-    /// It goes to the mailbox, as before.
+    /// Mail is still delivered to the mailbox.
     Keep,
-    /// Somebody else gets it.
+    /// Mail is forwarded.
     Forward,
-    /// Whoever sends it is told that it is not taken.
+    /// Mail is rejected, and the sender is notified.
     Reject,
 }
 
-/// What becomes of the mail of a user who is disabled or has expired.
+/// How mail is handled for a user who is disabled or has expired.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct LeaverMailView {
-    /// What was chosen here.
+    /// The handling that is set at this level.
     mail: LeaverChoice,
-    /// Who gets forwarded mail; empty without a forward.
+    /// The forwarding address; empty if mail is not forwarded.
     to: String,
-    /// Whether the mailbox gets forwarded mail too.
+    /// Whether the mailbox keeps a copy of forwarded mail.
     copy: bool,
-    /// Whether the domain lets mail of leavers be forwarded to addresses that are not ours.
+    /// Whether the domain allows mail for leavers to be forwarded to external addresses.
     outside: bool,
-    /// What holds, in words.
+    /// A description of the effective handling.
     holds: String,
 }
 
-/// What is to become of the mail.
+/// The handling to set for a leaver's mail.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct LeaverMailInput {
-    /// What.
+    /// The handling.
     mail: LeaverChoice,
-    /// Who gets forwarded mail: a name in the same domain, or a full address.
+    /// The forwarding target: a name in the same domain, or a full address.
     #[serde(default)]
     to: String,
-    /// Whether the mailbox gets forwarded mail too.
+    /// Whether the mailbox keeps a copy of forwarded mail.
     #[serde(default)]
     copy: bool,
-    /// For domains only: whether mail may be forwarded to addresses that are not ours; as before if missing.
+    /// For domains only: whether mail may be forwarded to external addresses. If omitted, the value
+    /// is unchanged.
     #[serde(default)]
     outside: Option<bool>,
 }
@@ -92,7 +93,7 @@ impl LeaverMailView {
 }
 
 impl LeaverMailInput {
-    /// `None`: what the domain says.
+    /// Validates the input. Returns `None` if the domain's policy applies.
     fn mail(
         &self,
         context: &Context,
@@ -111,10 +112,11 @@ impl LeaverMailInput {
                     Some(user) => context.directory.leaver_mail(user),
                     None => Some(context.directory.leaver_policy(domain).mail),
                 };
-                // programs write back what they have read
+                // Clients write back what they have read, so an unchanged target is not checked
+                // again.
                 let is_new =
                     !matches!(&before, Some(LeaverMail::Forward { to: had, .. }) if *had == to);
-                // a name without a domain is one of this domain
+                // A name without a domain belongs to this domain.
                 if is_new && to.contains('@') && aliases::is_closed_elsewhere(context, caller, &to)
                 {
                     let text = "a list in another domain is not open to everybody";
@@ -126,7 +128,7 @@ impl LeaverMailInput {
     }
 }
 
-/// Who is to get the mail, if that is somebody who may and can.
+/// Checks that the forwarding target is allowed and can receive mail.
 fn successor(
     context: &Context,
     domain: DomainId,
@@ -155,7 +157,7 @@ fn successor(
     }
 }
 
-/// What becomes of a user's mail when the user is disabled or has expired.
+/// Returns how a user's mail is handled once the user is disabled or has expired.
 #[utoipa::path(get, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn get_user_leaver_mail(
@@ -167,7 +169,8 @@ pub(crate) async fn get_user_leaver_mail(
     Ok(LeaverMailView::of_user(&context, &account))
 }
 
-/// Says what becomes of a user's mail when the user is disabled or has expired. It may be said before that happens.
+/// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
+/// advance.
 #[utoipa::path(put, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
     request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn set_user_leaver_mail(
@@ -190,7 +193,7 @@ pub(crate) async fn set_user_leaver_mail(
     Ok(LeaverMailView::of_user(&context, &account))
 }
 
-/// What becomes of the mail of a domain's users who are disabled or have expired.
+/// Returns how mail is handled for a domain's disabled or expired users.
 #[utoipa::path(get, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn get_domain_leaver_mail(
@@ -202,7 +205,8 @@ pub(crate) async fn get_domain_leaver_mail(
     Ok(LeaverMailView::of_domain(&context, domain.id))
 }
 
-/// Says what becomes of the mail of a domain's users who are disabled or have expired, unless it is said for one of them.
+/// Sets how mail is handled for a domain's disabled or expired users who have no setting of their
+/// own.
 #[utoipa::path(put, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
     request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn set_domain_leaver_mail(

@@ -1,4 +1,5 @@
-//! Logos of companies. Anybody may fetch one whose name he knows: the sign-on page shows it.
+//! Company logos. A logo can be fetched by name without authentication, because the sign-in page
+//! shows it.
 
 use std::sync::Arc;
 
@@ -20,18 +21,18 @@ use super::{
 };
 use crate::{Caller, Context, Problem, problem::At};
 
-/// Largest logo in bytes.
 const MAX_LOGO: usize = 100 << 10;
-/// An SVG that is opened by itself is a document: it runs nothing, fetches nothing and has an origin of its own.
+/// An SVG that is opened directly is a document. This policy prevents it from running scripts or
+/// fetching resources, and gives it a unique origin.
 const POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; sandbox";
 
-/// Where a logo is fetched.
+/// Returns the URL path of a logo.
 pub(super) fn address(name: &str) -> String {
     format!("{API_PREFIX}/logos/{name}")
 }
 
-/// The media type, by what is in it.
+/// Detects the media type from the content.
 fn kind(picture: &[u8]) -> Option<&'static str> {
     if picture.starts_with(b"\x89PNG\r\n\x1a\n") {
         return Some("image/png");
@@ -44,7 +45,7 @@ fn kind(picture: &[u8]) -> Option<&'static str> {
         .then_some("image/svg+xml")
 }
 
-/// A logo, by the name in its address.
+/// Returns a logo by the name in its URL.
 #[utoipa::path(get, path = "/logos/{name}", tag = "appearance", params(("name" = String, Path)),
     responses((status = 200, content_type = "image/*", body = Vec<u8>)))]
 pub(crate) async fn get_logo(
@@ -60,13 +61,13 @@ pub(crate) async fn get_logo(
         (header::CONTENT_TYPE, kind),
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::CONTENT_DISPOSITION, "attachment"),
-        // the name is a hash of it
+        // The name is a hash of the content.
         (header::CACHE_CONTROL, "public, max-age=31536000, immutable"),
     ];
     Ok((headers, picture).into_response())
 }
 
-/// An empty picture removes the present one.
+/// Stores a logo. An empty image removes the current one.
 async fn put(
     context: &Context,
     caller: Caller,
@@ -94,7 +95,8 @@ async fn put(
     Ok(Json(look.into()))
 }
 
-/// Sets the logo of all domains that have none: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it.
+/// Sets the default logo for all domains: a PNG, JPEG or SVG of at most 100 KB. An empty body
+/// removes it.
 #[utoipa::path(put, path = "/appearance/logo", tag = "appearance",
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = AppearanceForm)))]

@@ -1,4 +1,5 @@
-//! How a source is mapped: the table of fields, filters, and who is chosen; tried on a real entry before it is applied.
+//! The mapping of a source: attributes, filters and selected entries. A mapping can be previewed on
+//! a real entry before it is applied.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,59 +18,65 @@ use uuid::Uuid;
 use super::sources::{find, not_read};
 use crate::{Caller, Context, Input, Problem, SourceEntryPreview, problem::At};
 
-/// Who is mapped.
+/// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ModeName {
-    /// Everybody that the filters let through.
+    /// All entries that match the filters.
     #[default]
     All,
-    /// Those that were chosen.
+    /// Only the selected entries.
     Chosen,
 }
 
-/// What an administrator decided about the mapping of a source; everything else has the defaults of its kind.
+/// The customised parts of a source's mapping. Everything else uses the defaults for its kind of
+/// directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MappingInput {
-    /// Attributes by field; the first that has a value counts. An empty list leaves the field empty.
+    /// The attributes for each field. The first one with a value is used, and an empty list leaves
+    /// the field empty.
     #[serde(default)]
     attributes: BTreeMap<String, Vec<String>>,
-    /// LDAP filters by class; an empty one maps none of the class. Not for Active Directory.
+    /// The LDAP filter for each class. An empty filter maps no entries of that class. Not supported
+    /// for Active Directory.
     #[serde(default)]
     filters: BTreeMap<String, String>,
-    /// Distinguished names below which is searched; empty: the base of the source. Not for Active Directory.
+    /// The search bases. If the list is empty, the base of the source is used. Not supported for
+    /// Active Directory.
     #[serde(default)]
     bases: Vec<String>,
-    /// Kerberos realm; empty: the directory's domain in upper case.
+    /// The Kerberos realm. If empty, the directory's domain in upper case is used.
     #[serde(default)]
     realm: String,
-    /// Who is mapped.
+    /// Which entries are mapped.
     #[serde(default)]
     mode: ModeName,
-    /// Keys of the users, groups and other entries that are mapped where some are chosen; with a group everybody in it.
+    /// The keys of the users, groups and other entries that are mapped in `chosen` mode. Selecting
+    /// a group includes all its members.
     #[serde(default)]
     chosen: Vec<String>,
-    /// How users change their passwords here.
+    /// How users' password changes are sent to the directory.
     #[serde(default)]
     password_change: PasswordChangeName,
-    /// Hours that passwords count while the directory is away: 0 is never; missing: as the setting for all has it.
+    /// The number of hours for which cached passwords are accepted while the directory is
+    /// unreachable; 0 disables the cache. If omitted, the global setting applies.
     #[serde(default)]
     cached_passwords_hours: Option<u64>,
 }
 
-/// How users of a source change their passwords here.
+/// How the password changes of a source's users are sent to the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum PasswordChangeName {
-    /// As suits the kind of directory.
+    /// The method depends on the kind of directory.
     #[default]
     Auto,
-    /// By LDAP.
+    /// Through LDAP.
     Ldap,
-    /// At the KDC (kpasswd).
+    /// Through the KDC (kpasswd).
     Kerberos,
-    /// Not at all.
+    /// Password changes are disabled.
     Never,
 }
 
@@ -95,65 +102,65 @@ impl From<PasswordChange> for PasswordChangeName {
     }
 }
 
-/// A row of the table of fields.
+/// The mapping of one field.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct FieldView {
-    /// Its name.
+    /// The field name.
     name: &'static str,
-    /// What it is.
+    /// A description of the field.
     description: &'static str,
-    /// What the kind of directory has for it.
+    /// The default attributes for this kind of directory.
     defaults: Vec<&'static str>,
-    /// What is used.
+    /// The attributes in use.
     attributes: Vec<String>,
 }
 
-/// A row of the table of classes.
+/// The mapping of one class of entries.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ClassView {
-    /// Its name.
+    /// The class name.
     name: &'static str,
-    /// The filter of the kind of directory; empty: none are mapped.
+    /// The default filter for this kind of directory; empty if no entries are mapped.
     default: &'static str,
-    /// What is used.
+    /// The filter in use.
     filter: String,
 }
 
 /// The mapping of a source.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MappingView {
-    /// What was changed.
+    /// The customised values.
     mapping: MappingInput,
     /// All fields that can be changed.
     fields: Vec<FieldView>,
     /// All classes; empty for Active Directory, whose classes are fixed.
     classes: Vec<ClassView>,
-    /// Why what is stored cannot be used; empty if it can.
+    /// The reason why the stored mapping is unusable; empty if it is valid.
     problem: String,
 }
 
-/// An entry to try a mapping on.
+/// An entry on which to preview a mapping.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct EntryInput {
     /// Login name, address, name, key or distinguished name.
     entry: String,
-    /// The mapping to try; missing: the stored one.
+    /// The mapping to preview. The default is the stored mapping.
     #[serde(default)]
     mapping: Option<MappingInput>,
 }
 
-/// Accounts to choose, or to choose no longer.
+/// Accounts to select or deselect.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ChooseInput {
     /// Login name, address, name, key or distinguished name of each.
     entries: Vec<String>,
-    /// Choose them no longer.
+    /// Deselects the accounts.
     #[serde(default)]
     remove: bool,
 }
 
 impl MappingInput {
-    /// Checked for the kind of directory.
+    /// Validates the mapping for the given kind of directory.
     pub(crate) fn options(&self, kind: SourceKind) -> Result<SourceOptions, Problem> {
         let trimmed = |text: &String| text.trim().to_owned();
         let list = |list: &Vec<String>| -> Vec<String> {
@@ -259,7 +266,7 @@ async fn store(
     Ok(())
 }
 
-/// How a source is mapped.
+/// Returns the mapping of a source.
 #[utoipa::path(get, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = MappingView)))]
 pub(crate) async fn get_mapping(
@@ -269,7 +276,7 @@ pub(crate) async fn get_mapping(
     Ok(Json(view(&context, &*find(&context, id)?)))
 }
 
-/// Changes how a source is mapped; it is read at once.
+/// Updates the mapping of a source, which is then synchronised immediately.
 #[utoipa::path(put, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
     request_body = MappingInput, responses((status = 200, body = MappingView)))]
 pub(crate) async fn set_mapping(
@@ -283,7 +290,7 @@ pub(crate) async fn set_mapping(
     Ok(Json(view(&context, &spec)))
 }
 
-/// Reads one entry of the directory and shows what the mapping makes of it. Writes nothing.
+/// Reads one directory entry and shows how it would be mapped. This operation changes nothing.
 #[utoipa::path(post, path = "/sources/{id}/entry", tag = "sources", params(("id" = Uuid, Path)),
     request_body = EntryInput, responses((status = 200, body = SourceEntryPreview)))]
 pub(crate) async fn preview_entry(
@@ -299,7 +306,7 @@ pub(crate) async fn preview_entry(
     look(&context, &spec, options, &input.entry).await.map(Json)
 }
 
-/// Chooses accounts of a directory by name, or chooses them no longer.
+/// Selects or deselects directory accounts by name.
 #[utoipa::path(post, path = "/sources/{id}/chosen", tag = "sources", params(("id" = Uuid, Path)),
     request_body = ChooseInput, responses((status = 200, body = MappingView)))]
 pub(crate) async fn choose_entries(
@@ -319,7 +326,7 @@ pub(crate) async fn choose_entries(
                 Some(key) => key,
                 None => {
                     let found = look(&context, &spec, options.clone(), entry).await?;
-                    // one that is here stays known by the key that it has here
+                    // An account that is already mapped keeps its existing key.
                     known_key(&context, &spec, &found.dn).unwrap_or(found.key)
                 }
             };
@@ -336,10 +343,10 @@ pub(crate) async fn choose_entries(
     Ok(Json(view(&context, &spec)))
 }
 
-/// The key of the account that comes from the entry of this name.
+/// Returns the key of the account that is mapped from the entry with this distinguished name.
 fn known_key(context: &Context, spec: &SourceSpec, entry: &str) -> Option<String> {
     if spec.kind == SourceKind::ActiveDirectory {
-        return None; // it has one for ever
+        return None; // Active Directory keys never change.
     }
     let accounts = context.directory.accounts_of(spec.id);
     accounts.iter().map(PersonEntry::view).find_map(|account| match account.origin {
@@ -353,7 +360,8 @@ fn known_key(context: &Context, spec: &SourceSpec, entry: &str) -> Option<String
     })
 }
 
-/// The key of one that is chosen, by what is known here: the directory may have it no more.
+/// Finds the key of a selected entry from local data only, because the entry may have been deleted
+/// from the directory.
 fn chosen_here(
     context: &Context,
     spec: &SourceSpec,

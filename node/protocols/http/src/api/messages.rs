@@ -1,4 +1,4 @@
-//! Where is my message? And how much mail there was.
+//! Message tracking, mail statistics, reports, logs and DNS record checks.
 
 use std::sync::Arc;
 
@@ -16,26 +16,28 @@ use crate::{
     validate,
 };
 
-/// Most messages of one answer.
+/// The maximum number of messages in a response.
 const MAX: usize = 500;
 const DAY: u64 = 24 * 3_600_000;
 
-/// Which messages.
+/// The messages to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(default)]
 pub(crate) struct MessageFilter {
-    /// An address, a domain behind `@`, the address of a host, or an id from the logs; empty: all.
+    /// An address, `@` followed by a domain, a host's IP address or a message ID from the logs;
+    /// empty for all messages.
     text: String,
-    /// Only those to which this happened: `accepted`, `refused`, `postponed`, `sorted`, `discarded`, `corrected`, `delivered`, `sent`, `deferred` or `failed`.
+    /// Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
+    /// `corrected`, `delivered`, `sent`, `deferred` or `failed`.
     what: Option<String>,
-    /// Only those that went into the folder for spam.
+    /// Matches only messages that were delivered to the Junk folder.
     junk: bool,
-    /// Not before, in milliseconds since the Unix epoch.
+    /// The start of the period, in milliseconds since the Unix epoch.
     since: u64,
-    /// Before; 0: now.
+    /// The end of the period (exclusive); 0 means now.
     before: u64,
-    /// At most so many, up to 500.
+    /// The maximum number of messages, up to 500.
     limit: usize,
 }
 
@@ -45,11 +47,11 @@ impl Default for MessageFilter {
     }
 }
 
-/// Of how many days.
+/// The period to cover.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Days {
-    /// Days until today, up to 400.
+    /// The number of days up to and including today, at most 400.
     #[serde(default = "Days::usual")]
     days: u64,
 }
@@ -60,28 +62,29 @@ impl Days {
     }
 }
 
-/// How much mail there was.
+/// Mail statistics.
 #[derive(serde::Serialize, ToSchema)]
 pub(crate) struct MailCounts {
-    /// By day and kind, of all nodes that answer.
+    /// The counts per day and event, from all nodes that responded.
     items: Vec<MailCount>,
 }
 
-/// What other servers report.
+/// Reports received from other servers.
 #[derive(serde::Serialize, ToSchema)]
 pub(crate) struct MailReports {
-    /// Added up by domain and source.
+    /// The totals per domain and source.
     items: Vec<MailReport>,
 }
 
-/// The records that a domain needs.
+/// The DNS records that a domain needs.
 #[derive(serde::Serialize, ToSchema)]
 pub(crate) struct DnsRecords {
-    /// All of them, with what there is now.
+    /// The records, each with its current value in DNS.
     items: Vec<DnsRecordView>,
 }
 
-/// What became of messages, the newest first, on all nodes: accepted, refused, sent, and why.
+/// Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
+/// and why.
 #[utoipa::path(get, path = "/messages", tag = "mail", params(MessageFilter),
     responses((status = 200, body = MessageList)))]
 pub(crate) async fn list_messages(
@@ -110,7 +113,7 @@ pub(crate) async fn list_messages(
     Ok(Json(context.mail.messages(search).await))
 }
 
-/// How many messages came, went, were refused and were spam, by day.
+/// Returns the daily numbers of received, sent, rejected and spam messages.
 #[utoipa::path(get, path = "/messages/counts", tag = "mail", params(Days),
     responses((status = 200, body = MailCounts)))]
 pub(crate) async fn mail_counts(
@@ -122,7 +125,8 @@ pub(crate) async fn mail_counts(
     Json(MailCounts { items: context.mail.counts(since).await })
 }
 
-/// What other servers report of our domains: who sends in their name, and whether connections were encrypted.
+/// Returns what other servers report about the local domains: which hosts send mail in their name,
+/// and whether connections were encrypted.
 #[utoipa::path(get, path = "/reports", tag = "mail", params(Days),
     responses((status = 200, body = MailReports)))]
 pub(crate) async fn mail_reports(
@@ -134,15 +138,15 @@ pub(crate) async fn mail_reports(
     Json(MailReports { items: context.mail.reports(since).await })
 }
 
-/// What a message is.
+/// The correct classification of a message.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MessageOpinion {
-    /// Spam that was missed; otherwise wanted mail that was taken for spam.
+    /// True for spam that was missed, false for legitimate mail that was classified as spam.
     spam: bool,
 }
 
-/// Says that a message was judged wrongly: the domains of its recipients learn from its words.
+/// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
 #[utoipa::path(post, path = "/messages/{id}/wrong", tag = "mail", params(("id" = String, Path)),
     request_body = MessageOpinion, responses((status = 200, body = Correction)))]
 pub(crate) async fn correct_message(
@@ -161,7 +165,7 @@ pub(crate) async fn correct_message(
     Ok(Json(correction))
 }
 
-/// The newest lines of the logs of all nodes.
+/// Returns the newest log lines of all nodes.
 #[utoipa::path(get, path = "/logs", tag = "status", params(LogSearch), responses((status = 200, body = LogLines)))]
 pub(crate) async fn list_log(
     State(context): State<Arc<Context>>,
@@ -170,7 +174,7 @@ pub(crate) async fn list_log(
     Json(context.mail.log(LogSearch { limit: search.limit.min(2_000), ..search }).await)
 }
 
-/// The DNS records that a domain needs, compared with what there is at this moment.
+/// Returns the DNS records that a domain needs, compared with their current values.
 #[utoipa::path(get, path = "/domains/{id}/records", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = DnsRecords)))]
 pub(crate) async fn domain_records(

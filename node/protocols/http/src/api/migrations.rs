@@ -1,4 +1,4 @@
-//! Moves from other servers and from files: where from, and what they do.
+//! Migrations from other servers and from files: their sources and their life cycle.
 
 use std::sync::Arc;
 
@@ -12,20 +12,21 @@ use zeroize::Zeroizing;
 
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// All moves.
+/// All migrations.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MigrationList {
-    /// The oldest first.
+    /// The migrations, oldest first.
     items: Vec<Plan>,
 }
 
-/// A move to be made or changed.
+/// A migration to create or update.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MigrationInput {
-    /// What is chosen.
+    /// The migration settings.
     settings: Settings,
-    /// For each origin the password of its administrator, or the secret of its place. `null` keeps the one of the same address.
+    /// For each origin, the administrator's password or the secret of its storage location. `null`
+    /// keeps the stored value for the same address.
     #[serde(default)]
     #[schema(value_type = Vec<Option<String>>)]
     passwords: Vec<Option<Zeroizing<String>>>,
@@ -50,7 +51,7 @@ pub(super) fn migrations(context: &Context) -> Migrations {
     Migrations::new(context.directory.clone(), context.auth.clone(), context.stores.clone())
 }
 
-/// All moves from other servers.
+/// Lists the migrations.
 #[utoipa::path(get, path = "/migrations", tag = "migrations", responses((status = 200, body = MigrationList)))]
 pub(crate) async fn list_migrations(State(context): State<Arc<Context>>) -> Json<MigrationList> {
     Json(MigrationList { items: migrations(&context).plans() })
@@ -69,7 +70,7 @@ async fn save(
     let nodes = context.directory.nodes();
     let own = nodes.iter().find(|node| node.host == context.host).map(|node| node.id);
     for origin in settings.origins.iter_mut().filter(is_new) {
-        // a folder is on one node, and only that one can look at it
+        // A local directory exists on one node, and only that node can inspect it.
         if let Origin::Files { place: place @ Location::Folder { .. } } = origin
             && settings.node.is_none_or(|node| Some(node) == own)
         {
@@ -81,7 +82,7 @@ async fn save(
     Ok(migrations.save(caller.actor, id, settings, &passwords).await?)
 }
 
-/// Makes a move. Nothing is fetched until a run is asked for.
+/// Creates a migration. Nothing is fetched until a run is requested.
 #[utoipa::path(post, path = "/migrations", tag = "migrations", request_body = MigrationInput,
     responses((status = 201, body = Plan)))]
 pub(crate) async fn add_migration(
@@ -92,7 +93,7 @@ pub(crate) async fn add_migration(
     Ok((StatusCode::CREATED, Json(save(&context, caller, None, input).await?)))
 }
 
-/// One move.
+/// Returns a migration.
 #[utoipa::path(get, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
     responses((status = 200, body = Plan)))]
 pub(crate) async fn get_migration(
@@ -102,7 +103,7 @@ pub(crate) async fn get_migration(
     Ok(Json(migrations(&context).plan(id)?))
 }
 
-/// Changes a move.
+/// Updates a migration.
 #[utoipa::path(put, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
     request_body = MigrationInput, responses((status = 200, body = Plan)))]
 pub(crate) async fn change_migration(
@@ -114,7 +115,7 @@ pub(crate) async fn change_migration(
     Ok(Json(save(&context, caller, Some(id), input).await?))
 }
 
-/// From now on, who is not switched is brought up to date again and again.
+/// Starts recurring synchronisation of all users who have not been switched over.
 #[utoipa::path(post, path = "/migrations/{id}/start", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn start_migration(
     State(context): State<Arc<Context>>,
@@ -125,7 +126,7 @@ pub(crate) async fn start_migration(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Ends all runs. The next one goes on from there.
+/// Stops all runs. The next run resumes where they stopped.
 #[utoipa::path(post, path = "/migrations/{id}/stop", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn stop_migration(
     State(context): State<Arc<Context>>,
@@ -136,7 +137,8 @@ pub(crate) async fn stop_migration(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Ends a move: its passwords go, its reports stay, and mail of all its people is delivered here.
+/// Finishes a migration. Its passwords are deleted, its reports are kept, and mail for all its
+/// users is delivered locally.
 #[utoipa::path(post, path = "/migrations/{id}/finish", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn finish_migration(
     State(context): State<Arc<Context>>,
@@ -147,7 +149,7 @@ pub(crate) async fn finish_migration(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Removes a move with its passwords and reports. What has come stays.
+/// Removes a migration with its passwords and reports. Migrated data is kept.
 #[utoipa::path(delete, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn remove_migration(
     State(context): State<Arc<Context>>,

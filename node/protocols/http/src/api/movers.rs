@@ -1,4 +1,4 @@
-//! The people of a move: who they are, their runs, and the day on which they are switched.
+//! The users of a migration, their runs and their cutover.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -13,95 +13,98 @@ use zeroize::Zeroizing;
 use super::{domains, migrations::migrations};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// Somebody who moves.
+/// A user in a migration.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Mover {
     #[serde(flatten)]
     person: Person,
-    /// The address here.
+    /// The local address.
     address: String,
-    /// The name that is shown.
+    /// The display name.
     name: String,
-    /// The domain here.
+    /// The local domain.
     domain: Uuid,
-    /// Whether mail that comes here is passed on to the old server.
+    /// Whether incoming mail is forwarded to the old server.
     mail_goes_there: bool,
 }
 
-/// The people of a move.
+/// The users of a migration.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MoverList {
-    /// By address.
+    /// The users, sorted by address.
     items: Vec<Mover>,
 }
 
-/// Somebody who is to move.
+/// A user to migrate.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MoverInput {
-    /// The user here: id, name or address.
+    /// The local user: ID, name or address.
     user: String,
-    /// The name there; left out: as it is, or the address here.
+    /// The login name on the old server. If omitted, it is unchanged or defaults to the local
+    /// address.
     #[serde(default)]
     login: String,
-    /// The own password there; left out: as it is; empty: none.
+    /// The user's password on the old server. If omitted, it is unchanged; an empty string removes
+    /// it.
     #[schema(value_type = Option<String>)]
     password: Option<Zeroizing<String>>,
 }
 
-/// People to be added, or changed.
+/// Users to add or update.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MoversInput {
-    /// One by one.
+    /// Individual users.
     #[serde(default)]
     people: Vec<MoverInput>,
-    /// Also all users of this domain.
+    /// Also adds all users of this domain.
     domain: Option<Uuid>,
-    /// Whether the old server knows those of `domain` by their names alone, and not by their addresses.
+    /// Whether the users of `domain` sign in to the old server with their names rather than their
+    /// addresses.
     #[serde(default)]
     short_names: bool,
 }
 
-/// A run to be made.
+/// A run to start.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MoversRun {
-    /// What it does.
+    /// The kind of run.
     job: Job,
-    /// For whom; left out: for all.
+    /// The users to process. The default is all users.
     users: Option<Vec<Uuid>>,
 }
 
-/// Who is switched. With neither `users` nor `domain`: all.
+/// The users to switch over. If neither `users` nor `domain` is given, all users are switched.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct MoversSwitch {
-    /// These.
+    /// Switches these users.
     users: Option<Vec<Uuid>>,
-    /// All of this domain.
+    /// Switches all users of this domain.
     domain: Option<Uuid>,
-    /// Back to the old server.
+    /// Switches the users back to the old server.
     back: bool,
 }
 
-/// Somebody who has files at a place.
+/// An owner of files at a migration source.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct FoundOwner {
-    /// The name there.
+    /// The name at the source.
     login: String,
-    /// Their folders and files.
+    /// The owner's directories and files.
     paths: Vec<String>,
-    /// The user here who has this name or address.
+    /// The local user with this name or address.
     user: Option<String>,
 }
 
-/// Who has files at the places of a move.
+/// The owners of files at the sources of a migration.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct FoundOwners {
-    /// By name.
+    /// The owners, sorted by name.
     items: Vec<FoundOwner>,
-    /// What could not be looked at.
+    /// The locations that could not be read.
     problems: Vec<String>,
 }
 
@@ -135,7 +138,7 @@ fn movers(context: &Context, id: Uuid) -> Result<Json<MoverList>, Problem> {
     Ok(Json(MoverList { items }))
 }
 
-/// Who moves, and how far each of them is.
+/// Lists the users of a migration with their progress.
 #[utoipa::path(get, path = "/migrations/{id}/people", tag = "migrations", params(("id" = Uuid, Path)),
     responses((status = 200, body = MoverList)))]
 pub(crate) async fn list_movers(
@@ -145,7 +148,7 @@ pub(crate) async fn list_movers(
     movers(&context, id)
 }
 
-/// Adds people to a move, or changes their names and passwords at the old server.
+/// Adds users to a migration, or updates their login names and passwords for the old server.
 #[utoipa::path(post, path = "/migrations/{id}/people", tag = "migrations", params(("id" = Uuid, Path)),
     request_body = MoversInput, responses((status = 200, body = MoverList)))]
 pub(crate) async fn add_movers(
@@ -158,7 +161,8 @@ pub(crate) async fn add_movers(
     let mut people = Vec::new();
     for MoverInput { user, login, password } in input.people {
         let account = user_called(&context, user.trim()).ok_or_else(|| {
-            // not by name: in a table whose columns are mixed up, that is a password
+            // Do not quote the name, because it may be a password if the table's columns are
+            // swapped.
             Problem::invalid(
                 "people",
                 format!("person {} of the list is no user here", people.len() + 1),
@@ -187,7 +191,7 @@ pub(crate) async fn add_movers(
     movers(&context, id)
 }
 
-/// Takes somebody out of a move. What has come stays.
+/// Removes a user from a migration. Migrated data is kept.
 #[utoipa::path(delete, path = "/migrations/{id}/people/{user}", tag = "migrations",
     params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn remove_mover(
@@ -199,7 +203,8 @@ pub(crate) async fn remove_mover(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The folders of somebody's last run, and what did not come. It names subjects, so asking is in the audit log.
+/// Returns the folders of a user's last run and the items that were not migrated. The report
+/// contains subjects, so the access is recorded in the audit log.
 #[utoipa::path(get, path = "/migrations/{id}/people/{user}/report", tag = "migrations",
     params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 200, body = Report)))]
 pub(crate) async fn mover_report(
@@ -214,7 +219,7 @@ pub(crate) async fn mover_report(
     Ok(Json(report))
 }
 
-/// Who has files at the places of a move. IMAP does not tell who has a mailbox.
+/// Lists the owners of files at the sources of a migration. IMAP servers cannot list their users.
 #[utoipa::path(get, path = "/migrations/{id}/found", tag = "migrations", params(("id" = Uuid, Path)),
     responses((status = 200, body = FoundOwners)))]
 pub(crate) async fn find_movers(
@@ -230,7 +235,7 @@ pub(crate) async fn find_movers(
     Ok(Json(FoundOwners { items: items.collect(), problems }))
 }
 
-/// Asks for one run. The people are shown as waiting or working until it is over.
+/// Requests one run. The users are shown as waiting or working until it ends.
 #[utoipa::path(post, path = "/migrations/{id}/runs", tag = "migrations", params(("id" = Uuid, Path)),
     request_body = MoversRun, responses((status = 200, body = MoverList)))]
 pub(crate) async fn run_movers(
@@ -243,7 +248,8 @@ pub(crate) async fn run_movers(
     movers(&context, id)
 }
 
-/// These people work here from now on: their mail is delivered here, and they get their last run.
+/// Switches users over to this server. Their mail is then delivered locally, and a final run
+/// starts.
 #[utoipa::path(post, path = "/migrations/{id}/switch", tag = "migrations", params(("id" = Uuid, Path)),
     request_body = MoversSwitch, responses((status = 200, body = MoverList)))]
 pub(crate) async fn switch_movers(

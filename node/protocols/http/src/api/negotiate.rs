@@ -1,7 +1,7 @@
-//! Signing on by what the computer knows of its user: a Kerberos ticket (RFC 4559), or NTLM (MS-NTHT) where it is on.
+//! Single sign-on with a Kerberos ticket (RFC 4559), or with NTLM (MS-NTHT) if it is enabled.
 //!
-//! An exchange belongs to its connection. What comes of it is a session like any other; the connection itself is not
-//! signed on by it.
+//! An exchange is tied to its connection. It results in an ordinary session and does not
+//! authenticate the connection itself.
 
 use std::sync::Arc;
 
@@ -24,10 +24,10 @@ enum Scheme {
 }
 
 impl Scheme {
-    /// In the order of preference.
+    /// All schemes, in order of preference.
     const ALL: [Self; 2] = [Self::Negotiate, Self::Ntlm];
 
-    /// As in the header and in the table of mechanisms.
+    /// Returns the name that the header and the mechanism table use.
     const fn name(self) -> &'static str {
         match self {
             Self::Negotiate => "Negotiate",
@@ -47,12 +47,13 @@ fn offered(context: &Context, peer: &Peer) -> Vec<Scheme> {
     Scheme::ALL.into_iter().filter(|scheme| names.contains(&scheme.name())).collect()
 }
 
-/// Whether it is worth trying for this client.
+/// Returns whether any scheme is offered to this client.
 pub(super) fn is_offered(context: &Context, peer: &Peer) -> bool {
     !offered(context, peer).is_empty()
 }
 
-/// Signs on with a Kerberos ticket (RFC 4559), or by NTLM where it is on. Without a token the answer asks for one.
+/// Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a
+/// token receives a challenge.
 #[utoipa::path(get, path = "/session/negotiate", tag = "session",
     responses((status = 200, body = WhoAmI), (status = 401, description = "Token wanted, or refused")))]
 pub(crate) async fn negotiate(
@@ -68,7 +69,8 @@ pub(crate) async fn negotiate(
     let Some((scheme, token)) = authorization(&headers, &offered)? else {
         return Ok(asking(&offered));
     };
-    // NTLM signs connections on, which HTTP/2 has none of that a request could call its own: clients fall back to HTTP/1.1.
+    // NTLM authenticates a connection, but HTTP/2 shares a connection between requests. Clients
+    // fall back to HTTP/1.1.
     if scheme == Scheme::Ntlm && version > Version::HTTP_11 {
         return Ok(asking(&[Scheme::Ntlm]));
     }
@@ -80,7 +82,7 @@ pub(crate) async fn negotiate(
         }
     };
     match exchange.step(&token).await {
-        // The same within Negotiate, where only the exchange knows what is inside.
+        // The same applies to NTLM inside Negotiate, which only the exchange can detect.
         Step::Challenge(_) if exchange.goes_on_with_ntlm() && version > Version::HTTP_11 => {
             Ok(asking(&[scheme]))
         }
@@ -102,7 +104,7 @@ pub(crate) async fn negotiate(
     }
 }
 
-/// The client's token and its scheme; `None` if it sent none of those that are offered.
+/// Returns the client's scheme and token, or `None` if the client used none of the offered schemes.
 fn authorization(
     headers: &HeaderMap,
     offered: &[Scheme],

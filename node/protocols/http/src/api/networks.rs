@@ -1,4 +1,4 @@
-//! Networks with a name, used in settings as `@name`.
+//! Named network groups, which settings refer to as `@name`.
 
 use std::sync::Arc;
 
@@ -9,38 +9,39 @@ use utoipa::ToSchema;
 
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// A group of networks.
+/// A network group.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NetworkGroupView {
-    /// Its name, without `@`.
+    /// The group name, without `@`.
     name: String,
-    /// Networks, addresses and other groups, with commas between them.
+    /// Comma-separated networks, addresses and other groups.
     networks: String,
-    /// For people.
+    /// A description for administrators.
     description: String,
-    /// Settings, rules, lists and groups that name it.
+    /// The settings, rules, lists and groups that refer to this group.
     used_by: Vec<String>,
 }
 
-/// All groups.
+/// All network groups.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NetworkGroups {
-    /// By name.
+    /// The groups, sorted by name.
     items: Vec<NetworkGroupView>,
 }
 
-/// What a group has.
+/// The contents of a network group.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NetworkGroupInput {
-    /// Networks such as `192.0.2.0/24`, addresses and other groups such as `@office`, with commas between them.
+    /// Comma-separated networks such as `192.0.2.0/24`, addresses, and other groups such as
+    /// `@office`.
     networks: String,
-    /// For people.
+    /// A description for administrators.
     #[serde(default)]
     description: String,
 }
 
-/// Whether a list can be read, and all groups that it names are there.
+/// Checks that a list of networks is well-formed and that all groups in it exist.
 pub(super) fn check(context: &Context, networks: &str) -> Result<(), Problem> {
     network_names(networks).map_err(|error| Problem::invalid("networks", &error))?;
     match context.directory.unknown_networks(networks) {
@@ -60,14 +61,14 @@ fn view(context: &Context, name: String, group: NetworkGroup) -> NetworkGroupVie
     NetworkGroupView { name, networks: group.networks, description: group.description, used_by }
 }
 
-/// All groups of networks.
+/// Lists the network groups.
 #[utoipa::path(get, path = "/networks", tag = "settings", responses((status = 200, body = NetworkGroups)))]
 pub(crate) async fn list_networks(State(context): State<Arc<Context>>) -> Json<NetworkGroups> {
     let groups = context.directory.network_groups().into_iter();
     Json(NetworkGroups { items: groups.map(|(name, group)| view(&context, name, group)).collect() })
 }
 
-/// Makes a group of networks, or replaces it.
+/// Creates or replaces a network group.
 #[utoipa::path(put, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
     request_body = NetworkGroupInput, responses((status = 200, body = NetworkGroupView)))]
 pub(crate) async fn put_networks(
@@ -88,7 +89,7 @@ pub(crate) async fn put_networks(
     Ok(Json(view(&context, name, group)))
 }
 
-/// Removes a group of networks that nothing names.
+/// Removes a network group. The group must not be in use.
 #[utoipa::path(delete, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_networks(

@@ -1,4 +1,4 @@
-//! In which order lists of accounts are shown.
+//! Sort orders for lists of accounts.
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use crate::Context;
 
-/// What a list of accounts is sorted by. Those that are alike in it follow their login names.
+/// The sort key for a list of accounts. Ties are ordered by login name.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SortBy {
@@ -18,19 +18,19 @@ pub(crate) enum SortBy {
     Name,
     /// Full name, or else the login name.
     DisplayName,
-    /// The address that is shown.
+    /// Primary address.
     Mail,
-    /// Those of a directory, then local ones.
+    /// Accounts from an external directory first, then local ones.
     Origin,
-    /// Enabled ones, then the others by their cause.
+    /// Enabled accounts first, then disabled ones by reason.
     State,
-    /// When a user signed on last.
+    /// Time of the last sign-in.
     LastSignOn,
-    /// What a user or a group's members may administer.
+    /// Administrative rights of a user or of a group's members.
     Rights,
-    /// How many members a group has.
+    /// Number of group members.
     Members,
-    /// Where an alias delivers to.
+    /// Targets of an alias.
     Targets,
     /// The description.
     Description,
@@ -38,7 +38,7 @@ pub(crate) enum SortBy {
     Phone,
     /// Company.
     Company,
-    /// Where a room or thing is.
+    /// Location of a room or equipment.
     Place,
 }
 
@@ -71,7 +71,7 @@ impl SortBy {
         }
     }
 
-    /// A page of the whole list in this order, and how long that is.
+    /// Sorts the whole list and returns one page of it, with the total length.
     pub(super) fn list(
         self,
         context: &Context,

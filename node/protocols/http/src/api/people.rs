@@ -1,4 +1,4 @@
-//! What can be done with a user besides changing it: password, state, lock-out.
+//! Endpoints that set a user's password, enable or disable the user, and end a lockout.
 
 use std::sync::Arc;
 
@@ -12,30 +12,30 @@ use uuid::Uuid;
 use super::accounts;
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// A new password. Deliberately without Debug.
+/// A new password.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct NewPassword {
     /// The password.
     #[schema(format = Password)]
     password: String,
-    /// Whether the user must choose another one at the next sign-on.
+    /// Whether the user must change the password at the next sign-in.
     #[serde(default)]
     must_change: bool,
 }
 
-/// Whether a new password is asked for at the next sign-on.
+/// Whether a password change is required at the next sign-in.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct MustChange {
-    /// Whether it is.
+    /// Whether the user must change the password.
     must_change: bool,
 }
 
-/// Enabled or not.
+/// The new state of an account.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct NewState {
-    /// Whether the account may be used.
+    /// Whether the account is enabled.
     enabled: bool,
-    /// Why not; `disabled by an administrator` if missing.
+    /// The reason for disabling the account. The default is `disabled by an administrator`.
     #[serde(default)]
     because: String,
 }
@@ -73,7 +73,8 @@ pub(crate) async fn set_password(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Asks a local user for a new password at the next sign-on, or no longer. The pages ask for it; mail programs are refused until then.
+/// Sets or clears the requirement that a local user change the password at the next sign-in. The
+/// web UI prompts for the change, and mail clients are rejected until it is made.
 #[utoipa::path(put, path = "/users/{id}/must-change-password", tag = "users", params(("id" = Uuid, Path)),
     request_body = MustChange, responses((status = 204, description = "Set")))]
 pub(crate) async fn set_must_change(
@@ -88,7 +89,7 @@ pub(crate) async fn set_must_change(
     if asked.await? { Ok(StatusCode::NO_CONTENT) } else { Err(password_elsewhere()) }
 }
 
-/// The state of an account by the word of an administrator.
+/// Validates an administrator's request to enable or disable an account and returns the new state.
 pub(super) fn state(
     account: &Account,
     enabled: bool,
@@ -112,7 +113,8 @@ pub(super) fn state(
     })
 }
 
-/// Enables or disables a user. A disabled one cannot sign on; see `leaver-mail` for the mail.
+/// Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
+/// mail is handled.
 #[utoipa::path(put, path = "/users/{id}/state", tag = "users", params(("id" = Uuid, Path)),
     request_body = NewState, responses((status = 204, description = "Set")))]
 pub(crate) async fn set_state(
@@ -131,7 +133,8 @@ pub(crate) async fn set_state(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Ends the lock-out of a user after failed sign-ons, and the lock of his mail to outside.
+/// Ends a user's lockout after failed sign-ins, and lifts any block on sending to external
+/// recipients.
 #[utoipa::path(post, path = "/users/{id}/unlock", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Unlocked")))]
 pub(crate) async fn unlock_user(

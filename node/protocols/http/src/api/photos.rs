@@ -1,4 +1,4 @@
-//! Photos of local users, for the address book. Those of mapped users come from their directory.
+//! Address book photos of local users. The photos of mapped users come from their directory.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use uuid::Uuid;
 use super::accounts;
 use crate::{Caller, Context, Problem, problem::At};
 
-/// How every JPEG begins.
+/// The first bytes of every JPEG file.
 pub(super) const JPEG: &[u8] = &[0xff, 0xd8, 0xff];
 
-/// The photo of a user.
+/// Returns a user's photo.
 #[utoipa::path(get, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, content_type = "image/jpeg", body = Vec<u8>)))]
 pub(crate) async fn get_photo(
@@ -64,7 +64,7 @@ pub(crate) async fn remove_photo(
     put(&context, &caller, id, Vec::new()).await
 }
 
-/// An empty photo removes the present one.
+/// Stores a photo. An empty photo removes the current one.
 async fn put(
     context: &Context,
     caller: &Caller,
@@ -82,7 +82,8 @@ async fn put(
     account.changed = context.env.clock.now();
     let what = if removes { "removed" } else { "set" };
     let whom = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    // photos are kept beside accounts: the log says nothing of them by itself
+    // Photos are stored separately from accounts, so the account change alone would not record the
+    // photo in the audit log.
     let told = vec![Change::Audit(format!("{what} the photo of {whom}"))];
     accounts::replace_with(context, caller, &before, account, told).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -1,4 +1,4 @@
-//! Mail that waits at another server until it is asked for (ETRN).
+//! ETRN polling of servers that queue mail for local domains.
 
 use std::sync::Arc;
 
@@ -11,43 +11,43 @@ use uuid::Uuid;
 use super::relay::{RelayInput, RelayView, keep};
 use crate::{Caller, Context, Input, Problem, RelayTest, problem::At, validate};
 
-/// Where mail waits, and when it is asked for.
+/// A server that is polled with ETRN, and its schedule.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct PickupView {
-    /// Its id.
+    /// The ID of the entry.
     id: Uuid,
     /// The server.
     server: RelayView,
-    /// Domains whose mail it sends then.
+    /// The domains whose queued mail is requested.
     domains: Vec<String>,
-    /// Minutes from one time to the next.
+    /// The polling interval in minutes.
     every: u32,
-    /// Name of the times in which it is asked; empty: always.
+    /// The name of the time range in which the server is polled; empty for always.
     during: String,
-    /// For people.
+    /// A description for administrators.
     description: String,
-    /// Not asked at the moment.
+    /// Whether polling is disabled.
     disabled: bool,
 }
 
-/// A server to be asked.
+/// A server to poll with ETRN.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PickupInput {
     /// The server.
     server: RelayInput,
-    /// Domains whose mail it sends then.
+    /// The domains whose queued mail is requested.
     domains: Vec<String>,
-    /// Minutes from one time to the next.
+    /// The polling interval in minutes.
     #[serde(default = "often")]
     every: u32,
-    /// Name of the times in which it is asked; empty: always.
+    /// The name of the time range in which the server is polled; empty for always.
     #[serde(default)]
     during: String,
-    /// For people.
+    /// A description for administrators.
     #[serde(default)]
     description: String,
-    /// Not asked at the moment.
+    /// Whether polling is disabled.
     #[serde(default)]
     disabled: bool,
 }
@@ -106,13 +106,13 @@ fn find(context: &Context, id: Uuid) -> Result<Pickup, Problem> {
     context.directory.pickup(id).ok_or_else(|| Problem::not_found("server where mail waits"))
 }
 
-/// Servers where mail waits.
+/// Lists the servers that are polled with ETRN.
 #[utoipa::path(get, path = "/pickups", tag = "mail", responses((status = 200, body = [PickupView])))]
 pub(crate) async fn list_pickups(State(context): State<Arc<Context>>) -> Json<Vec<PickupView>> {
     Json(context.directory.pickups().into_iter().map(view).collect())
 }
 
-/// Asks another server regularly for mail that waits there (ETRN).
+/// Adds a server to poll regularly with ETRN.
 #[utoipa::path(post, path = "/pickups", tag = "mail", request_body = PickupInput,
     responses((status = 201, body = PickupView)))]
 pub(crate) async fn create_pickup(
@@ -124,7 +124,7 @@ pub(crate) async fn create_pickup(
     Ok((StatusCode::CREATED, put(&context, caller, id, input).await?))
 }
 
-/// Changes where mail waits, and when it is asked for.
+/// Updates an ETRN server and its schedule.
 #[utoipa::path(put, path = "/pickups/{id}", tag = "mail", params(("id" = Uuid, Path)),
     request_body = PickupInput, responses((status = 200, body = PickupView)))]
 pub(crate) async fn update_pickup(
@@ -137,7 +137,7 @@ pub(crate) async fn update_pickup(
     put(&context, caller, id, input).await
 }
 
-/// A server is not asked any more.
+/// Removes an ETRN server.
 #[utoipa::path(delete, path = "/pickups/{id}", tag = "mail", params(("id" = Uuid, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_pickup(
@@ -150,7 +150,7 @@ pub(crate) async fn remove_pickup(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Asks now, and shows what both sides said.
+/// Polls an ETRN server now and returns the SMTP transcript.
 #[utoipa::path(post, path = "/pickups/{id}/ask", tag = "mail", params(("id" = Uuid, Path)),
     responses((status = 200, body = RelayTest)))]
 pub(crate) async fn ask_pickup(

@@ -1,4 +1,4 @@
-//! Trying a folder, a share or a bucket before anything relies on it.
+//! Tests a directory, network share or S3 bucket before it is put to use.
 
 use axum::Json;
 use posthouse_remote_storage::{Fault, Location};
@@ -9,31 +9,31 @@ use zeroize::Zeroizing;
 
 use crate::Input;
 
-/// A place to try.
+/// A storage location to test.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PlaceTrialInput {
-    /// Where it is.
+    /// The location.
     location: Location,
-    /// Password of the share, or secret key of S3.
+    /// The password of the share, or the S3 secret key.
     #[serde(default)]
     #[schema(value_type = String)]
     secret: Zeroizing<String>,
-    /// Whether a small file is written there, read and removed.
+    /// Whether to write, read back and delete a small test file.
     #[serde(default)]
     writes: bool,
 }
 
-/// What came of it.
+/// The result of a storage test.
 #[derive(Default, Serialize, ToSchema)]
 pub(crate) struct PlaceTrial {
-    /// Files and folders that lie there.
+    /// The number of files and directories at the location.
     entries: usize,
-    /// What does not work; missing if all does.
+    /// The error; null if the test passed.
     problem: Option<String>,
-    /// What to do about that.
+    /// The suggested remedy.
     remedy: Option<String>,
-    /// SHA-256 of a certificate that is not believed.
+    /// The SHA-256 fingerprint of an untrusted certificate.
     fingerprint: Option<String>,
 }
 
@@ -52,7 +52,7 @@ async fn trial(input: PlaceTrialInput) -> posthouse_remote_storage::Result<usize
     Ok(entries)
 }
 
-/// Tries a place from this node. Nothing is kept.
+/// Tests a storage location from this node. Nothing is saved.
 #[utoipa::path(post, path = "/places/trial", tag = "backups", request_body = PlaceTrialInput,
     responses((status = 200, body = PlaceTrial)))]
 pub(crate) async fn try_place(Input(input): Input<PlaceTrialInput>) -> Json<PlaceTrial> {

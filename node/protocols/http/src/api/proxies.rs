@@ -1,4 +1,4 @@
-//! Who may act as others: service accounts.
+//! Proxy authorisation: service accounts that may act as other users.
 
 use std::sync::Arc;
 
@@ -12,47 +12,50 @@ use uuid::Uuid;
 use super::{accounts, networks};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// Somebody who may act as others.
+/// A user or group that may act as other users.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ProxyView {
-    /// The user, or the group whose members may.
+    /// The ID of the user, or of the group whose members have the right.
     id: Uuid,
-    /// Its name.
+    /// The name of the user or group.
     name: String,
     /// `user` or `group`.
     kind: String,
-    /// From where, with commas between; empty: from everywhere.
+    /// The allowed networks, separated by commas; empty for all networks.
     networks: String,
-    /// For what: `imap`, `pop3`, `smtp`, `ldap`; empty: all of them.
+    /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
     services: Vec<String>,
-    /// As which users, and as members of which groups; without any domains, too: as everybody.
+    /// The users, and the groups whose members, the account may act as. If `domains` is also empty,
+    /// it may act as any user.
     accounts: Vec<Uuid>,
-    /// Their names in the same order; empty for one that was removed.
+    /// The names of `accounts` in the same order; an empty string for a removed account.
     account_names: Vec<String>,
-    /// As the users of which domains.
+    /// The domains whose users the account may act as.
     domains: Vec<Uuid>,
-    /// Their names in the same order; empty for one that was removed.
+    /// The names of `domains` in the same order; an empty string for a removed domain.
     domain_names: Vec<String>,
 }
 
-/// From where, for what and as whom somebody may act.
+/// The networks, services and users to which a proxy grant is restricted.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ProxyInput {
-    /// Networks, addresses and groups such as `@office`, with commas between; empty: from everywhere.
+    /// Comma-separated networks, addresses and network groups such as `@office`; empty for all
+    /// networks.
     #[serde(default)]
     networks: String,
-    /// `imap`, `pop3`, `smtp`, `ldap`; empty: all of them.
+    /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
     #[serde(default)]
     services: Vec<String>,
-    /// As these users, and as members of these groups, nested ones too. Without any domains, too: as everybody.
+    /// The users, and the groups whose direct or nested members, the account may act as. If
+    /// `domains` is also empty, it may act as any user.
     #[serde(default)]
     accounts: Vec<Uuid>,
-    /// As the users of these domains.
+    /// The domains whose users the account may act as.
     #[serde(default)]
     domains: Vec<Uuid>,
 }
 
-/// Lists who may act as others.
+/// Lists the accounts that may act as other users.
 #[utoipa::path(get, path = "/proxies", tag = "sign-on", responses((status = 200, body = [ProxyView])))]
 pub(crate) async fn list_proxies(State(context): State<Arc<Context>>) -> Json<Vec<ProxyView>> {
     let named = |id: &Uuid| context.directory.account(AccountId(*id)).map(|one| one.name.clone());
@@ -77,7 +80,8 @@ pub(crate) async fn list_proxies(State(context): State<Arc<Context>>) -> Json<Ve
     Json(context.auth.proxies().into_iter().filter_map(view).collect())
 }
 
-/// Lets a user, or the members of a group, sign on as others by an authorization identity. Each use is in the audit log.
+/// Lets a user, or the members of a group, sign in as other users with a SASL authorization
+/// identity. Every use is recorded in the audit log.
 #[utoipa::path(put, path = "/proxies/{id}", tag = "sign-on", params(("id" = Uuid, Path)),
     request_body = ProxyInput, responses((status = 204, description = "Granted")))]
 pub(crate) async fn grant_proxy(
@@ -107,7 +111,7 @@ pub(crate) async fn grant_proxy(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes the right to act as others back.
+/// Revokes the right to act as other users.
 #[utoipa::path(delete, path = "/proxies/{id}", tag = "sign-on", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_proxy(

@@ -1,4 +1,4 @@
-//! The queue: messages that still have somewhere to go.
+//! Endpoints for the mail queue.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,14 +14,14 @@ use crate::{
     problem::{At, Params},
 };
 
-/// Which part of the queue.
+/// The part of the queue to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct QueuePage {
-    /// Only entries above this one.
+    /// Returns only entries with a higher ID.
     #[serde(default)]
     after: u64,
-    /// At most so many, up to 1,000.
+    /// The maximum number of entries, up to 1,000.
     #[serde(default = "QueuePage::default_limit")]
     limit: u32,
 }
@@ -37,28 +37,28 @@ impl QueuePage {
 /// A message in the queue.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct QueueEntry {
-    /// Its number.
+    /// The queue ID.
     id: u64,
-    /// When it was accepted, in milliseconds since the Unix epoch.
+    /// When the message was accepted, in milliseconds since the Unix epoch.
     accepted: u64,
-    /// Not to be tried before.
+    /// The earliest time of the next delivery attempt.
     due: u64,
-    /// Sender; empty for reports.
+    /// The envelope sender; empty for bounces and other DSNs.
     sender: String,
     /// Size in bytes.
     size: u32,
-    /// Recipients that it still has to reach.
+    /// The recipients to whom delivery is pending.
     recipients: Vec<QueueRecipient>,
 }
 
 /// A recipient of a message in the queue.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct QueueRecipient {
-    /// Where to.
+    /// The recipient's address.
     address: String,
-    /// Attempts so far.
+    /// The number of delivery attempts so far.
     attempts: u32,
-    /// What the next hop said last.
+    /// The last response from the next hop.
     last_error: Option<String>,
 }
 
@@ -83,7 +83,7 @@ impl From<SpoolEntry> for QueueEntry {
     }
 }
 
-/// How long one store is waited for.
+/// The timeout for a request to one store.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 async fn ask(context: &Context, store: GroupId, request: Request) -> Result<Response, Problem> {
@@ -93,7 +93,7 @@ async fn ask(context: &Context, store: GroupId, request: Request) -> Result<Resp
     }
 }
 
-/// Whether there is such an entry. An id names its store, and there may be no such store.
+/// Fails if the entry does not exist. An id encodes its store, which may not exist either.
 async fn check(context: &Context, id: SpoolId) -> Result<(), Problem> {
     let missing = || Problem::not_found("message in the queue");
     let before = id.0.checked_sub(1).ok_or_else(missing)?;
@@ -112,8 +112,8 @@ async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Pr
     Ok(())
 }
 
-/// Entries of all stores from `after` on, at most `limit`. Those of stores that cannot be reached are left out, unless
-/// that leaves nothing.
+/// Returns up to `limit` entries of all stores with ids above `after`. Unreachable stores are
+/// skipped, and their error is returned only if no entries were found.
 pub(crate) async fn entries(
     context: &Context,
     after: SpoolId,
@@ -153,7 +153,7 @@ pub(crate) async fn list_queue(
     Ok(Json(entries.into_iter().map(QueueEntry::from).collect()))
 }
 
-/// Tries everything in the queue now.
+/// Retries all queued messages now.
 #[utoipa::path(post, path = "/queue/retry", tag = "queue", responses((status = 204, description = "Due now")))]
 pub(crate) async fn retry_queue(
     State(context): State<Arc<Context>>,
@@ -166,7 +166,7 @@ pub(crate) async fn retry_queue(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Tries one message now.
+/// Retries one queued message now.
 #[utoipa::path(post, path = "/queue/{id}/retry", tag = "queue", params(("id" = u64, Path)),
     responses((status = 204, description = "Due now")))]
 pub(crate) async fn retry_entry(
@@ -181,7 +181,7 @@ pub(crate) async fn retry_entry(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes a message out of the queue. It is lost; the sender is not told.
+/// Deletes a message from the queue. The message is lost, and no bounce is sent.
 #[utoipa::path(delete, path = "/queue/{id}", tag = "queue", params(("id" = u64, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_entry(

@@ -1,4 +1,5 @@
-//! Relay hosts: who takes mail for outside, for a domain's senders and for all others.
+//! Relay hosts (smart hosts) for outbound mail, globally and per sender domain, and split-domain
+//! routing.
 
 use std::sync::Arc;
 
@@ -11,16 +12,16 @@ use uuid::Uuid;
 use super::domains;
 use crate::{Caller, Context, Input, Problem, RelayTest, problem::At, validate};
 
-/// How the connection is protected.
+/// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Protection {
-    /// STARTTLS, or nothing is sent.
+    /// Mandatory STARTTLS.
     #[default]
     StartTls,
-    /// From the first byte on.
+    /// Implicit TLS.
     Tls,
-    /// Not at all: for a server in the same network.
+    /// No encryption, for a server on the same network.
     None,
 }
 
@@ -37,15 +38,15 @@ pub(crate) enum DkimSignatures {
 /// A relay host, without its password.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RelayView {
-    /// Its name; empty: there is none.
+    /// The host name; empty if no relay host is set.
     host: String,
-    /// Its port.
+    /// The port.
     port: u16,
-    /// How the connection is protected.
+    /// The TLS mode.
     tls: Protection,
-    /// Authorities that its certificate may come from (PEM); empty: the system's.
+    /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
     ca: String,
-    /// Name to sign on with; empty: nobody signs on.
+    /// The user name for SMTP authentication; empty for no authentication.
     user: String,
     /// The DKIM signatures that are added to mail sent through this host.
     dkim: DkimSignatures,
@@ -56,17 +57,18 @@ pub(crate) struct RelayView {
 #[serde(default, deny_unknown_fields)]
 #[derive(Default)]
 pub(crate) struct RelayInput {
-    /// Its name, which its certificate must have; empty: mail goes to the mail hosts of its domains.
+    /// The host name, which the certificate must match. If empty, mail goes directly to the MX
+    /// hosts of the recipient domains.
     host: String,
-    /// Its port; left out: 465 for `tls`, 587 with a sign-on, else 25.
+    /// The port. The default is 465 for `tls`, 587 with authentication, and otherwise 25.
     port: Option<u16>,
-    /// How the connection is protected.
+    /// The TLS mode.
     tls: Protection,
-    /// Authorities that its certificate may come from (PEM); empty: the system's.
+    /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
     ca: String,
-    /// Name to sign on with; empty: nobody signs on.
+    /// The user name for SMTP authentication; empty for no authentication.
     user: String,
-    /// Its password; left out: as it is.
+    /// The password. If omitted, the stored password is kept.
     password: Option<String>,
     /// The DKIM signatures to add. If the field is omitted, the stored value is kept; a new relay host starts with `rsa`. The field
     /// does not apply to ETRN servers, to which no mail is sent.
@@ -129,7 +131,7 @@ impl RelayInput {
         let password = match (self.password, same) {
             _ if user.is_empty() => Vec::new(),
             (Some(password), _) => context.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes()),
-            // a password is for the host and the name that it was given for
+            // A stored password is reused only for the same host and user name.
             (None, Some(before)) => before.password,
             (None, None) => {
                 return Err(Problem::invalid("password", "the sign-on needs a password"));
@@ -145,7 +147,7 @@ impl RelayInput {
     }
 }
 
-/// A change with a sentence for the audit log.
+/// Applies a change and writes `text` to the audit log, atomically.
 pub(super) async fn keep(
     context: &Context,
     caller: Caller,
@@ -172,18 +174,20 @@ async fn set(
     Ok(view(context.directory.relay_set(domain)))
 }
 
-/// Whom a relay host is asked about.
+/// A relay host test.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RelayTestInput {
-    /// Only the one for this domain's senders; left out: the one for all others.
+    /// Tests the relay host for this domain's senders. If omitted, the default relay host is
+    /// tested.
     #[serde(default)]
     domain: Option<Uuid>,
-    /// An address outside. It gets no mail.
+    /// An external address. No mail is sent to it.
     recipient: String,
 }
 
-/// Signs on at the relay host that is set and asks whether it takes mail for an address. Sends none, and shows what both said.
+/// Signs in to the configured relay host, checks whether it accepts a recipient and returns the
+/// SMTP transcript. No mail is sent.
 #[utoipa::path(post, path = "/relay/test", tag = "settings", request_body = RelayTestInput,
     responses((status = 200, body = RelayTest)))]
 pub(crate) async fn test_relay(
@@ -217,7 +221,8 @@ fn is_address(text: &str) -> bool {
             .is_some_and(|(local, host)| !local.is_empty() && name::domain(host).is_some())
 }
 
-/// The server that has those recipients of a domain that are not here.
+/// Returns the server that receives mail for a domain's recipients who are not local (split-domain
+/// routing).
 #[utoipa::path(get, path = "/domains/{id}/elsewhere", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = RelayView)))]
 pub(crate) async fn get_elsewhere(
@@ -229,7 +234,8 @@ pub(crate) async fn get_elsewhere(
     Ok(view(context.directory.elsewhere(domain.id)))
 }
 
-/// Sets the server that has those recipients of a domain that are not here: for a move, or for a backup server.
+/// Sets the server that receives mail for a domain's recipients who are not local, for a migration
+/// or for a backup MX.
 #[utoipa::path(put, path = "/domains/{id}/elsewhere", tag = "domains", params(("id" = Uuid, Path)),
     request_body = RelayInput, responses((status = 200, body = RelayView)))]
 pub(crate) async fn set_elsewhere(
@@ -250,13 +256,14 @@ pub(crate) async fn set_elsewhere(
     Ok(view(context.directory.elsewhere(domain.id)))
 }
 
-/// The relay host for mail to outside.
+/// Returns the default relay host for outbound mail.
 #[utoipa::path(get, path = "/relay", tag = "settings", responses((status = 200, body = RelayView)))]
 pub(crate) async fn get_relay(State(context): State<Arc<Context>>) -> Json<RelayView> {
     view(context.directory.relay_set(None))
 }
 
-/// Sets the relay host for mail to outside, for all senders whose domain has no other.
+/// Sets the default relay host for outbound mail. It applies to all senders whose domain has no
+/// relay host of its own.
 #[utoipa::path(put, path = "/relay", tag = "settings", request_body = RelayInput,
     responses((status = 200, body = RelayView)))]
 pub(crate) async fn set_relay(
@@ -267,7 +274,7 @@ pub(crate) async fn set_relay(
     set(&context, caller, None, ("", input)).await
 }
 
-/// The relay host for mail of a domain's senders.
+/// Returns the relay host for a domain's senders.
 #[utoipa::path(get, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = RelayView)))]
 pub(crate) async fn get_domain_relay(
@@ -279,7 +286,7 @@ pub(crate) async fn get_domain_relay(
     Ok(view(context.directory.relay_set(Some(domain.id))))
 }
 
-/// Sets the relay host for mail of a domain's senders.
+/// Sets the relay host for a domain's senders.
 #[utoipa::path(put, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
     request_body = RelayInput, responses((status = 200, body = RelayView)))]
 pub(crate) async fn set_domain_relay(

@@ -1,4 +1,4 @@
-//! Removing a user, and what becomes of the mailbox: it is kept, removed, or goes to somebody else as a folder.
+//! Removes a user. The mailbox is retained, deleted or transferred into a folder of another user.
 
 use std::sync::Arc;
 
@@ -24,45 +24,48 @@ use crate::{
 /// Longest folder name in bytes; see `posthouse_store`.
 const MAX_FOLDER: usize = 240;
 
-/// What becomes of the mailbox of a removed user; it is kept if nothing is said: see `/kept-mailboxes`. Under a hold it can only be kept.
+/// How the mailbox of a removed user is handled. By default it is retained; see `/kept-mailboxes`.
+/// A mailbox under a hold can only be retained.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Removal {
-    /// Remove the mailbox too.
+    /// Deletes the mailbox too.
     #[serde(default)]
     remove_mailbox: bool,
-    /// The user who gets the mailbox, as a folder with all folders below it. The account goes when all messages are there.
+    /// The user who receives the mailbox as a folder with subfolders. The account is removed once
+    /// all messages have been transferred.
     mail_to: Option<Uuid>,
-    /// Only check and say what would be done.
+    /// Validates the request and reports what would be done, without changing anything.
     #[serde(default)]
     dry_run: bool,
 }
 
-/// What a removal does beyond taking the account away.
+/// The effects of removing a user.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RemovalView {
     /// Whether the account stays, disabled, because its external directory still has it.
     stays: bool,
-    /// Messages in the mailbox.
+    /// The number of messages in the mailbox.
     messages: u64,
-    /// Their size.
+    /// The total size of the messages.
     bytes: u64,
-    /// Who gets the mailbox, if somebody does.
+    /// The mailbox transfer, if any.
     successor: Option<SuccessorView>,
 }
 
-/// Who gets the mailbox of a user who is being removed.
+/// The transfer of a removed user's mailbox to another user.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SuccessorView {
-    /// Who.
+    /// The ID of the target user.
     id: Uuid,
-    /// The address of that user.
+    /// The address of the target user.
     name: String,
-    /// The folder there.
+    /// The destination folder in the target's mailbox.
     folder: String,
-    /// Messages that there were to begin with. What is left is what the mailbox still uses.
+    /// The number of messages at the start of the transfer. The usage of the source mailbox shows
+    /// how many remain.
     messages: u64,
-    /// Why it does not go on; empty if it does.
+    /// The reason why the transfer is stalled; empty if it is progressing.
     problem: String,
 }
 
@@ -78,7 +81,7 @@ impl SuccessorView {
         }
     }
 
-    /// Of a user who is being removed.
+    /// Returns the transfer in progress for an account that is being removed.
     pub(super) fn of(context: &Context, account: AccountId) -> Option<Self> {
         Some(Self::new(context, context.directory.succession(account)?))
     }
@@ -88,7 +91,7 @@ pub(super) fn shown(context: &Context, account: &Account) -> String {
     context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
 }
 
-/// Refuses to enable an account again that is being removed: somebody else gets the mailbox.
+/// Fails if the account's mailbox is being transferred. Such an account must not be enabled again.
 pub(super) fn check_staying(context: &Context, account: AccountId) -> Result<(), Problem> {
     if context.directory.succession(account).is_none() {
         return Ok(());
@@ -102,10 +105,12 @@ fn conflict(code: &str, message: String) -> Problem {
     Problem::new(StatusCode::CONFLICT, code, message)
 }
 
-/// Removes a user. One that an external directory still has is only disabled: it would come back.
+/// Removes a user. A user who still exists in an external directory is only disabled, because the
+/// next sync would recreate the account.
 ///
-/// With `mail_to` the account is disabled at once, and removed when the other user has all messages: `successor` of the user says how far
-/// that is. Asked again with another `mail_to`, that user gets what is left.
+/// With `mail_to`, the account is disabled immediately and removed once the target user has all
+/// messages. The user's `successor` field shows the progress. If the request is repeated with a
+/// different `mail_to`, that user receives the remainder.
 #[utoipa::path(delete, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path), Removal),
     responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"),
         (status = 204, description = "Removed")))]
@@ -149,11 +154,11 @@ pub(crate) async fn remove_user(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// Whether the account would come back with the next change in its directory.
+/// Returns whether the account would be recreated by the next change in its external directory.
 pub(super) fn is_in_its_directory(context: &Context, account: &Account) -> bool {
     let Origin::Mapped { source, .. } = &account.origin else { return false };
     let is_gone = account.state == AccountState::Disabled(AccountState::GONE_THERE.to_owned());
-    // a removal that has begun goes on
+    // A removal that has already started must be able to continue.
     let begun = context.directory.succession(account.id).is_some();
     !is_gone && !begun && context.directory.sources().iter().any(|known| known.id == *source)
 }
@@ -206,8 +211,8 @@ async fn usage(context: &Context, account: AccountId) -> Result<(Quota, Usage), 
     }
 }
 
-/// What is to be done so that `heir` gets the mailbox. The quota is looked at now and not later: a mailbox that is handed over arrives
-/// whole.
+/// Plans the transfer of a mailbox to `target`. The quota is checked only now, so that a transfer
+/// that has started always completes.
 pub(super) async fn successor(
     context: &Context,
     (id, whose): (AccountId, &str),
@@ -242,7 +247,8 @@ pub(super) async fn successor(
     Ok(Succession { to: heir.id, folder, messages: used.items, problem: String::new() })
 }
 
-/// `Deleted mailbox - user@domain`, or with a number if the heir has that already. A removal that goes on keeps its folder.
+/// Returns `Deleted mailbox - user@domain`, with a number appended if the target already has that
+/// folder. A transfer in progress keeps its folder.
 async fn free_folder(
     context: &Context,
     (id, whose): (AccountId, &str),
@@ -299,7 +305,7 @@ async fn remove(
     let mailbox = MailboxId(account.id.0);
     let store = context.stores.store_of(mailbox);
     accounts::remove(context, caller, account).await?;
-    // the directory knows no more where it is
+    // Address the store explicitly, because the directory has now forgotten where the mailbox is.
     match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
         Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
         Answer::Refused(refusal) => Err(refusal.into()),
@@ -307,7 +313,7 @@ async fn remove(
     }
 }
 
-/// Removes an account and keeps its mailbox.
+/// Removes an account and retains its mailbox.
 pub(super) async fn keep(
     context: &Context,
     caller: &Caller,

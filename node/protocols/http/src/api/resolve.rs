@@ -1,4 +1,4 @@
-//! Check address.
+//! Shows how an address is resolved.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::aliases::DeadTarget;
 use crate::{Caller, Context, Problem, problem::Params, validate};
 
-/// What to look up.
+/// The address to resolve.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Address {
@@ -25,39 +25,39 @@ pub(crate) struct Address {
 pub(crate) struct ResolutionView {
     /// The address.
     address: String,
-    /// Whether its domain is ours.
+    /// Whether the domain is local.
     local_domain: bool,
-    /// Whether mail for it would be taken.
+    /// Whether mail for the address would be accepted.
     accepted: bool,
-    /// Where the mail goes.
+    /// The final delivery targets.
     targets: Vec<TargetView>,
-    /// How that came about, in order.
+    /// The resolution steps, in order.
     steps: Vec<StepView>,
     /// The limit that ended the resolution, if one did.
     limit: Option<String>,
-    /// Addresses on the way that were those of removed users whose mailboxes are kept.
+    /// The addresses encountered that belonged to removed users with retained mailboxes.
     removed_users: Vec<DeadTarget>,
 }
 
 /// One target.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TargetView {
-    /// The address that is shown for the mailbox, or the address elsewhere.
+    /// The primary address of the mailbox, or the external address.
     address: String,
-    /// The user, for a mailbox of ours.
+    /// The user ID, for a local mailbox.
     user: Option<Uuid>,
 }
 
 /// One step.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct StepView {
-    /// What was looked up.
+    /// The address that was looked up.
     address: String,
-    /// What was found.
+    /// The result of the lookup.
     found: String,
 }
 
-/// Says where mail for an address goes, step by step.
+/// Shows step by step where mail for an address is delivered.
 #[utoipa::path(get, path = "/resolve", tag = "addresses", params(Address),
     responses((status = 200, body = ResolutionView)))]
 pub(crate) async fn resolve_address(

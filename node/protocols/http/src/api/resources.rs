@@ -1,4 +1,5 @@
-//! Rooms and equipment. Those of a directory are changed there; who looks after them is decided here.
+//! Rooms and equipment. Those from an external directory are edited there, but their managers are
+//! set locally.
 
 use std::sync::Arc;
 
@@ -16,71 +17,77 @@ use crate::{
     validate,
 };
 
-/// Most managers of a resource, and most who are named as those who book it.
+/// The maximum number of managers of a resource, and of listed bookers.
 const MAX_MANAGERS: usize = 100;
 
-/// A room or a thing.
+/// A room or a piece of equipment.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ResourceView {
     #[serde(flatten)]
     account: AccountView,
-    /// Whether it is a room; else it is equipment.
+    /// True for a room, false for equipment.
     room: bool,
     /// How many people a room holds.
     capacity: Option<u32>,
-    /// Where it is.
+    /// The location.
     place: String,
-    /// Users and groups who look after it and get the mail for it, as far as the caller sees them.
+    /// The users and groups who manage the resource and receive its mail, as far as they are
+    /// visible to the caller.
     managers: Vec<Uuid>,
-    /// Their names, in the same order.
+    /// The names of `managers`, in the same order.
     manager_names: Vec<String>,
-    /// Days from now on within which a booking must begin.
+    /// The booking window: the number of days from now within which a booking must start.
     window_days: u32,
-    /// Whether all colleagues book it; else only its managers and `bookers`.
+    /// Whether all users may book the resource. Otherwise only its managers and `bookers` may.
     open_to_all: bool,
-    /// Users and groups who book it, as far as the caller sees them.
+    /// The users and groups who may book the resource, as far as they are visible to the caller.
     bookers: Vec<Uuid>,
-    /// Their names, in the same order.
+    /// The names of `bookers`, in the same order.
     booker_names: Vec<String>,
-    /// Whether its managers decide what others ask for and what lies further ahead; else that is declined.
+    /// Whether the managers decide on requests from other users or beyond the booking window.
+    /// Otherwise such requests are declined.
     ask_managers: bool,
 }
 
 /// A page of resources.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ResourcePage {
-    /// The page.
+    /// The resources on this page.
     items: Vec<ResourceView>,
-    /// How many there are in all.
+    /// The total number of resources.
     total: usize,
 }
 
-/// A room or a thing to make or to change.
+/// A room or a piece of equipment to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ResourceInput {
     #[serde(flatten)]
     account: AccountInput,
-    /// Whether it is a room; else it is equipment.
+    /// True for a room, false for equipment.
     room: bool,
     /// How many people a room holds.
     #[serde(default)]
     capacity: Option<u32>,
-    /// Where it is.
+    /// The location.
     #[serde(default)]
     place: String,
-    /// Users and groups who look after it and get the mail for it, in place of those until now that the caller sees; missing: they stay.
+    /// The users and groups who manage the resource and receive its mail. They replace the managers
+    /// that are visible to the caller. If omitted, the managers are unchanged.
     #[serde(default)]
     managers: Option<Vec<Uuid>>,
-    /// Days from now on within which a booking must begin, up to 1,080. This and the next three stay as they are if missing.
+    /// The booking window: the number of days from now within which a booking must start, up to
+    /// 1,080. This field, `open_to_all`, `bookers` and `ask_managers` are unchanged if omitted.
     #[serde(default)]
     window_days: Option<u32>,
-    /// Whether all colleagues book it; else only its managers and `bookers`.
+    /// Whether all users may book the resource. Otherwise only its managers and `bookers` may.
     #[serde(default)]
     open_to_all: Option<bool>,
-    /// Users and groups who book it if it is not open to all, in place of those until now that the caller sees.
+    /// The users and groups who may book the resource if it is not open to all. They replace the
+    /// bookers that are visible to the caller.
     #[serde(default)]
     bookers: Option<Vec<Uuid>>,
-    /// Whether its managers decide what others ask for and what lies further ahead; else that is declined.
+    /// Whether the managers decide on requests from other users or beyond the booking window.
+    /// Otherwise such requests are declined.
     #[serde(default)]
     ask_managers: Option<bool>,
 }
@@ -101,7 +108,8 @@ impl ResourceInput {
         Ok(Kind::Resource(ResourceInfo { kind, capacity: self.capacity, place, managers }))
     }
 
-    /// What gives the room these terms; nothing if it has them.
+    /// Returns the changes that set the room's booking policy. The list is empty if the policy is
+    /// unchanged.
     fn terms(
         &self,
         context: &Context,
@@ -132,12 +140,14 @@ impl ResourceInput {
     }
 }
 
-/// Who looks after a resource.
+/// The managers of a resource.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct ManagersInput {
-    /// Users and groups, in place of those until now that the caller sees; without any it takes no mail.
+    /// The users and groups that replace the managers visible to the caller. A resource without
+    /// managers accepts no mail.
     managers: Vec<Uuid>,
-    /// `changed` of the resource as it was when the change was begun; if it was changed since, nothing is done.
+    /// The resource's `changed` value when it was read. The request is rejected if the resource has
+    /// changed since then.
     #[serde(default)]
     changed: Option<u64>,
 }
@@ -187,7 +197,7 @@ pub(crate) async fn list_resources(
     Json(ResourcePage { items, total })
 }
 
-/// One resource.
+/// Returns a resource.
 #[utoipa::path(get, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     responses((status = 200, body = ResourceView)))]
 pub(crate) async fn get_resource(
@@ -199,7 +209,8 @@ pub(crate) async fn get_resource(
     Ok(Json(ResourceView::of(&context, &caller, &account)))
 }
 
-/// Makes a room or a thing. It gets mail only if it has an address and somebody looks after it.
+/// Creates a room or a piece of equipment. It receives mail only if it has an address and a
+/// manager.
 #[utoipa::path(post, path = "/resources", tag = "resources", request_body = ResourceInput,
     responses((status = 201, body = ResourceView)))]
 pub(crate) async fn create_resource(
@@ -214,8 +225,8 @@ pub(crate) async fn create_resource(
     Ok((StatusCode::CREATED, Json(ResourceView::of(&context, &caller, &account))))
 }
 
-/// Changes a room or a thing. Of those of a directory only who looks after them, who books them, addresses, the description and whether the address
-/// book shows them.
+/// Updates a resource. For one from an external directory, only the managers, bookers, addresses,
+/// description and address book visibility can be changed.
 #[utoipa::path(put, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     request_body = ResourceInput, responses((status = 200, body = ResourceView)))]
 pub(crate) async fn update_resource(
@@ -232,7 +243,7 @@ pub(crate) async fn update_resource(
     Ok(Json(ResourceView::of(&context, &caller, &account)))
 }
 
-/// Removes a room or a thing. One of a directory comes back with the next complete reading.
+/// Removes a resource. One from an external directory is recreated by the next full sync.
 #[utoipa::path(delete, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_resource(
@@ -241,7 +252,7 @@ pub(crate) async fn remove_resource(
     At(id): At<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let account = accounts::find_to_change(&context, &caller, "resource", id)?;
-    // its bookings are kept like the mail of a user; a store that does not answer is asked later
+    // Bookings are retained like a user's mail. A store that does not respond is queried later.
     match posthouse_retention::kept::usage(&context.stores, account.id).await {
         Ok(usage) if usage.items > 0 => super::removal::keep(&context, &caller, &account).await?,
         _ => accounts::remove(&context, &caller, &account).await?,
@@ -249,7 +260,7 @@ pub(crate) async fn remove_resource(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Says who looks after a resource.
+/// Sets the managers of a resource.
 #[utoipa::path(put, path = "/resources/{id}/managers", tag = "resources", params(("id" = Uuid, Path)),
     request_body = ManagersInput, responses((status = 200, body = ResourceView)))]
 pub(crate) async fn set_managers(
@@ -277,7 +288,8 @@ fn managers_of(account: &Account) -> &[AccountId] {
     }
 }
 
-/// Those that are wanted. Of those before, the ones that the caller does not see stay.
+/// Validates a list of users and groups. Existing entries that are not visible to the caller are
+/// kept.
 fn people(
     context: &Context,
     caller: &Caller,

@@ -1,4 +1,4 @@
-//! Looking into restore points, and getting parts of them back.
+//! Browses restore points and restores parts of them.
 
 use std::sync::Arc;
 
@@ -17,17 +17,17 @@ use crate::{
     problem::{At, Params},
 };
 
-/// Which page of a list.
+/// The page to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct SavedPage {
-    /// Only what has all of these words, without case.
+    /// Matches items that contain all of these words, ignoring case.
     #[serde(default)]
     search: String,
-    /// So many are left out.
+    /// The number of items to skip.
     #[serde(default)]
     offset: usize,
-    /// At most so many: 50 if left out, up to 1000.
+    /// The maximum number of items, up to 1000. The default is 50.
     limit: Option<usize>,
 }
 
@@ -35,40 +35,40 @@ fn range(offset: usize, limit: Option<usize>) -> (usize, usize) {
     (offset, limit.unwrap_or(50).min(1000))
 }
 
-/// Which folder.
+/// The folder to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct InFolder {
-    /// Its path; all folders if left out.
+    /// The folder path. The default is all folders.
     folder: Option<String>,
 }
 
-/// Which line of a preview, and which page of its items.
+/// A row of a restore preview, and the page of its items to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct OfLine {
-    /// The mailbox of the line.
+    /// The mailbox of the row.
     mailbox: Uuid,
-    /// Its path.
+    /// The folder path of the row.
     path: String,
-    /// So many are left out.
+    /// The number of items to skip.
     #[serde(default)]
     offset: usize,
-    /// At most so many: 50 if left out, up to 1000.
+    /// The maximum number of items, up to 1000. The default is 50.
     limit: Option<usize>,
 }
 
 /// The folders of a mailbox in a restore point.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SavedFolders {
-    /// Those of mail first.
+    /// The folders, with mail folders first.
     items: Vec<FolderView>,
 }
 
-/// Restores.
+/// A list of restores.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RestoreList {
-    /// The newest first.
+    /// The restores, newest first.
     items: Vec<RestoreView>,
 }
 
@@ -76,7 +76,7 @@ fn restores(context: &Context) -> Restores {
     Restores::new(context.directory.clone(), context.stores.clone(), context.plans().clone())
 }
 
-/// The mailboxes in a restore point.
+/// Lists the mailboxes in a restore point.
 #[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes", tag = "backups",
     params(("id" = Uuid, Path), ("point" = u64, Path), SavedPage), responses((status = 200, body = MailboxList)))]
 pub(crate) async fn saved_mailboxes(
@@ -89,7 +89,8 @@ pub(crate) async fn saved_mailboxes(
     Ok(Json(browse::mailboxes(&context.directory, &point, &page.search, range)))
 }
 
-/// The folders, calendars and address books of a mailbox in a restore point. It is noted in the audit log.
+/// Lists the folders, calendars and address books of a mailbox in a restore point. The access is
+/// recorded in the audit log.
 #[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/folders", tag = "backups",
     params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path)),
     responses((status = 200, body = SavedFolders)))]
@@ -107,7 +108,8 @@ pub(crate) async fn saved_folders(
     Ok(Json(SavedFolders { items: browse::folders(&repository, mailbox).await? }))
 }
 
-/// Senders and subjects of what a mailbox has in a restore point. It is noted in the audit log.
+/// Lists the senders and subjects of a mailbox's items in a restore point. The access is recorded
+/// in the audit log.
 #[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", tag = "backups",
     params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path), InFolder, SavedPage),
     responses((status = 200, body = ItemList)))]
@@ -129,13 +131,13 @@ pub(crate) async fn saved_items(
     Ok(Json(browse::items(&repository, mailbox, wanted, range).await?))
 }
 
-/// The restores of the last 30 days, without the lines of their previews.
+/// Lists the restores of the last 30 days, without their preview rows.
 #[utoipa::path(get, path = "/restores", tag = "backups", responses((status = 200, body = RestoreList)))]
 pub(crate) async fn list_restores(State(context): State<Arc<Context>>) -> Json<RestoreList> {
     Json(RestoreList { items: restores(&context).list() })
 }
 
-/// Has the preview of a restore made. No mailbox changes until it is started.
+/// Prepares the preview of a restore. No mailbox is changed until the restore is started.
 #[utoipa::path(post, path = "/restores", tag = "backups", request_body = Order,
     responses((status = 201, body = RestoreView)))]
 pub(crate) async fn prepare_restore(
@@ -146,7 +148,7 @@ pub(crate) async fn prepare_restore(
     Ok((StatusCode::CREATED, Json(restores(&context).prepare(caller.actor, order).await?)))
 }
 
-/// A restore with its preview, its progress or its report.
+/// Returns a restore with its preview, progress or report.
 #[utoipa::path(get, path = "/restores/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn get_restore(
@@ -156,7 +158,8 @@ pub(crate) async fn get_restore(
     Ok(Json(restores(&context).get(id)?))
 }
 
-/// What a restore would do in one folder of its preview, item by item. It is noted in the audit log.
+/// Lists, item by item, what a restore would change in one folder of its preview. The access is
+/// recorded in the audit log.
 #[utoipa::path(get, path = "/restores/{id}/changes", tag = "backups", params(("id" = Uuid, Path), OfLine),
     responses((status = 200, body = ChangeList)))]
 pub(crate) async fn restore_changes(
@@ -169,7 +172,8 @@ pub(crate) async fn restore_changes(
     Ok(Json(restores(&context).changes(caller.actor, id, folder, range).await?))
 }
 
-/// Does what the preview has shown. What has come or changed in a mailbox since is left alone.
+/// Starts a previewed restore. Items that have been added or changed since the preview are left
+/// untouched.
 #[utoipa::path(post, path = "/restores/{id}/start", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn start_restore(
@@ -180,7 +184,7 @@ pub(crate) async fn start_restore(
     Ok(Json(restores(&context).start(caller.actor, id).await?))
 }
 
-/// Stops a restore. What it has brought back stays.
+/// Cancels a restore. Items that have already been restored are kept.
 #[utoipa::path(post, path = "/restores/{id}/cancel", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn cancel_restore(

@@ -1,4 +1,4 @@
-//! Scripts (Sieve) of the administrator and of domains: they run before those of users.
+//! The global and per-domain Sieve scripts, which run before users' scripts.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use uuid::Uuid;
 use super::{domains, relay::keep};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// A script.
+/// A Sieve script.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScriptText {
-    /// Sieve (RFC 5228); empty: there is none.
+    /// The Sieve source (RFC 5228); empty for no script.
     text: String,
 }
 
@@ -46,13 +46,13 @@ async fn write(
     Ok(read(context, owner))
 }
 
-/// The script that runs for everybody's mail, before those of domains and users.
+/// Returns the global Sieve script, which runs before the scripts of domains and users.
 #[utoipa::path(get, path = "/script", tag = "mail", responses((status = 200, body = ScriptText)))]
 pub(crate) async fn get_script(State(context): State<Arc<Context>>) -> Json<ScriptText> {
     read(&context, Uuid::nil())
 }
 
-/// Sets the script that runs for everybody's mail.
+/// Sets the global Sieve script.
 #[utoipa::path(put, path = "/script", tag = "mail", request_body = ScriptText,
     responses((status = 200, body = ScriptText)))]
 pub(crate) async fn put_script(
@@ -63,7 +63,7 @@ pub(crate) async fn put_script(
     write(&context, caller, (Uuid::nil(), "everybody"), text).await
 }
 
-/// The script that runs for mail of a domain's users, before theirs.
+/// Returns a domain's Sieve script, which runs before the scripts of its users.
 #[utoipa::path(get, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = ScriptText)))]
 pub(crate) async fn get_domain_script(
@@ -74,7 +74,7 @@ pub(crate) async fn get_domain_script(
     Ok(read(&context, domains::find(&context, &caller, id)?.id.0))
 }
 
-/// Sets the script that runs for mail of a domain's users.
+/// Sets a domain's Sieve script.
 #[utoipa::path(put, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
     request_body = ScriptText, responses((status = 200, body = ScriptText)))]
 pub(crate) async fn put_domain_script(

@@ -1,4 +1,4 @@
-//! Who may write to a group.
+//! Sender restrictions of groups.
 
 use posthouse_directory::{Account, Change, Writers};
 use serde::{Deserialize, Serialize};
@@ -7,24 +7,26 @@ use utoipa::ToSchema;
 use super::accounts::qualified;
 use crate::{Context, Problem};
 
-/// Who may write to the addresses of a group.
+/// The senders who may send mail to a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Senders {
-    /// Everybody, from outside too.
+    /// Anyone, including external senders.
     Anyone,
-    /// Whoever signs on here.
+    /// Authenticated users.
     Inside,
     /// Members of the group.
     Members,
-    /// Some people whom the directory names. To be given only where it is so already.
+    /// Specific senders that the external directory lists. This value is accepted only if it is
+    /// already in effect.
     Some,
-    /// What the directory says that the group comes from. Only to be given.
+    /// Reverts to the restriction from the group's external directory. This value is only used in
+    /// requests.
     Directory,
 }
 
 impl Senders {
-    /// As it is for a group.
+    /// Returns the effective restriction of a group.
     pub(crate) fn of(context: &Context, group: &Account) -> Self {
         Self::name(group, &context.directory.writers(group.id))
     }
@@ -38,7 +40,8 @@ impl Senders {
         }
     }
 
-    /// What makes it so and says so in the audit log; nothing if it is.
+    /// Returns the changes that set this restriction and write an audit entry. The list is empty if
+    /// the restriction is unchanged.
     pub(crate) fn set(self, context: &Context, group: &Account) -> Result<Vec<Change>, Problem> {
         let decided = context.directory.own_writers(group.id);
         let (writers, text) = match self {

@@ -1,4 +1,4 @@
-//! Signing on and off, and what belongs to the caller.
+//! Login, logout and the caller's own session, password and failed logins.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{Caller, Context, Input, Peer, Problem, access};
 
-/// Name and password. Deliberately without Debug.
+/// A sign-in request.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct SignOn {
     /// Login name, address, or `DOMAIN\name`.
@@ -28,48 +28,50 @@ pub(crate) struct SignOn {
     /// Password.
     #[schema(format = Password)]
     password: String,
-    /// Code of the second factor, or a recovery code; asked for with `second_factor` when it is missing.
+    /// A second-factor code or a recovery code. If one is required but missing, the error code is
+    /// `second_factor`.
     #[serde(default)]
     code: String,
-    /// Changes the password to this one in the same step. Asked for with `password_expired`: then there is no other way to a session.
+    /// A new password to set while signing in. It is required after the error `password_expired`.
     #[serde(default)]
     #[schema(format = Password)]
     new_password: String,
-    /// Whether others use this computer: then the session ends with the browser, and after a quarter of an hour without a key or a
-    /// click. With `false` it outlasts the browser; without a word it ends with it.
+    /// Whether this is a public computer. If true, the session ends when the browser closes or
+    /// after 15 minutes of inactivity. If false, it survives a browser restart. If omitted, it ends
+    /// when the browser closes.
     public: Option<bool>,
 }
 
-/// Who is signed on.
+/// The signed-in caller.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct WhoAmI {
-    /// The account; missing for the command line of this machine.
+    /// The account ID; null for the local command line.
     id: Option<Uuid>,
     /// Login name.
     name: String,
-    /// How the account is shown.
+    /// The display name.
     display_name: String,
-    /// Its address.
+    /// The primary address.
     mail: String,
     /// The account's domain.
     domain: Option<Uuid>,
-    /// What may be administered.
+    /// The caller's administrative rights.
     rights: RightsName,
-    /// How it was proven.
+    /// The authentication mechanism.
     mechanism: String,
-    /// Whether the password lives here and can be changed here.
+    /// Whether the password is stored locally and can be changed here.
     local_password: bool,
-    /// Whether the password can be changed here, wherever it lives.
+    /// Whether the password can be changed here, wherever it is stored.
     can_change_password: bool,
-    /// Version of the program.
+    /// The server version.
     version: String,
     /// Host name of this node.
     host: String,
-    /// Seconds without a key or a click after which the session ends, if it does.
+    /// The idle timeout of the session in seconds, if it has one.
     idle_seconds: Option<u64>,
-    /// Whether others use this computer: nothing is kept in its browser.
+    /// Whether this is a public computer, on which nothing is stored in the browser.
     public: bool,
-    /// Whether the archive may be searched.
+    /// Whether the caller may search the archive.
     searches_archive: bool,
 }
 
@@ -96,9 +98,10 @@ pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
     }
 }
 
-/// Signs on with name and password; sets the session cookie. Besides `sign_on_failed` the answer can be `second_factor` (send the code,
-/// too), `password_expired` (send a new password, too; the remedy says what it must be like) and `password_expired_elsewhere` (it can
-/// only be changed in the directory).
+/// Signs in with a name and password and sets the session cookie. Besides `sign_on_failed`, the
+/// error code can be `second_factor` (also send the code), `password_expired` (also send a new
+/// password; the remedy states the password policy) or `password_expired_elsewhere` (the password
+/// can be changed only in the external directory).
 #[utoipa::path(post, path = "/session", tag = "session", request_body = SignOn,
     responses((status = 200, body = WhoAmI)))]
 pub(crate) async fn sign_on(
@@ -128,7 +131,7 @@ pub(crate) async fn sign_on(
     start_session(&context, Seat { address: peer.address(), computer }, &headers, identity).await
 }
 
-/// The password is right, and good for nothing but for changing it.
+/// Returns the error for a password that is correct but can only be used to set a new one.
 fn expired(context: &Context, name: &str, reason: &Reason) -> Option<Problem> {
     if *reason != Reason::PasswordExpired {
         return None;
@@ -149,7 +152,7 @@ fn expired(context: &Context, name: &str, reason: &Reason) -> Option<Problem> {
     })
 }
 
-/// Why a password stays as it was; `fields` are those of the old and of the new one.
+/// Converts a failed password change to an error. `old` and `new` name the two password fields.
 fn not_changed(unchanged: Unchanged, (old, new): (&str, &str)) -> Problem {
     match unchanged {
         Unchanged::Refused(Reason::NewPassword(text)) => Problem::invalid(new, text),
@@ -158,7 +161,8 @@ fn not_changed(unchanged: Unchanged, (old, new): (&str, &str)) -> Problem {
     }
 }
 
-/// The client learns no more than [`Reason::public`]; the reason is recorded by the authenticator.
+/// Converts a failed login to an error. The client learns no more than
+/// [`AuthError::client_message`]; the authenticator records the full reason.
 pub(crate) fn refused(reason: &Reason) -> Problem {
     if reason.is_temporary() {
         return Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", reason.public())
@@ -178,7 +182,8 @@ pub(crate) fn refused(reason: &Reason) -> Problem {
     )
 }
 
-/// Always a fresh token; a session that the browser brought along ends (session fixation).
+/// Starts a session with a fresh token. Any session that the browser presented is ended, to prevent
+/// session fixation.
 pub(crate) async fn start_session(
     context: &Context,
     seat: Seat,
@@ -197,8 +202,8 @@ pub(crate) async fn start_session(
     Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())
 }
 
-/// Writes a sign-in into the audit log. Without a majority, or on a full disk, the sign-in succeeds and only the node's log
-/// records it.
+/// Writes a login to the audit log. Without a quorum, or on a full disk, the login succeeds and
+/// only the node's log records it.
 async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Problem> {
     tracing::info!(target: "security", who = ?caller.actor, what = ?text, "administration");
     if !context.directory.has_quorum() {
@@ -214,14 +219,15 @@ async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Pr
     }
 }
 
-/// Begins a session.
+/// Creates a session and returns its cookie.
 async fn new_cookie(context: &Context, identity: &Identity, seat: Seat) -> Result<String, Reason> {
     let token = context.auth.create_session(identity, seat).await?;
     let length = context.auth.session_terms(identity.account.domain, seat.computer).length;
     Ok(cookie(&token, (seat.computer == Computer::Own).then_some(length.as_secs())))
 }
 
-/// Where the session of a request is, for the one that takes its place.
+/// Returns the client address and computer type of the request's session, for the session that
+/// replaces it.
 pub(crate) fn seat(context: &Context, peer: &Peer, headers: &HeaderMap) -> Seat {
     let computer = access::session_token(headers).map(|one| context.auth.session_computer(one));
     Seat { address: peer.address(), computer: computer.unwrap_or_default() }
@@ -232,21 +238,21 @@ fn cookie(token: &str, max_age: Option<u64>) -> String {
     format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", access::COOKIE)
 }
 
-/// Who is signed on.
+/// Returns the signed-in caller.
 #[utoipa::path(get, path = "/session", tag = "session", responses((status = 200, body = WhoAmI)))]
 pub(crate) async fn who_am_i(State(context): State<Arc<Context>>, caller: Caller) -> Json<WhoAmI> {
     Json(view(&context, &caller))
 }
 
-/// Says that somebody has pressed a key or clicked: the idle time of the session begins anew. So it does with every operation that changes
-/// something, and with nothing that only reads.
+/// Reports user activity, which resets the session's idle timer. Every operation that changes
+/// something also resets it, while read-only operations do not.
 #[utoipa::path(post, path = "/session/activity", tag = "session", responses((status = 204, description = "Noted")))]
 pub(crate) async fn activity() -> StatusCode {
-    // noted where the request was let in
+    // The access middleware has already recorded the activity.
     StatusCode::NO_CONTENT
 }
 
-/// Signs off.
+/// Signs out.
 #[utoipa::path(delete, path = "/session", tag = "session", responses((status = 204, description = "Signed off")))]
 pub(crate) async fn sign_off(State(context): State<Arc<Context>>, headers: HeaderMap) -> Response {
     if let Some(token) = access::session_token(&headers) {
@@ -255,7 +261,8 @@ pub(crate) async fn sign_off(State(context): State<Arc<Context>>, headers: Heade
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie("", Some(0)))]).into_response()
 }
 
-/// The caller's own failed sign-ons, newest first: somebody else may be trying.
+/// Lists the failed sign-ins to the caller's account, newest first, so that the user can detect
+/// attempts by others.
 #[utoipa::path(get, path = "/session/failures", tag = "session",
     responses((status = 200, body = Vec<FailureView>)))]
 pub(crate) async fn own_failures(
@@ -264,7 +271,8 @@ pub(crate) async fn own_failures(
 ) -> Json<Vec<FailureView>> {
     const SHOWN: usize = 50;
     let Some(account) = caller.account.as_deref() else { return Json(Vec::new()) };
-    // A name that nobody else has; the authenticator finds what was tried under the account's other names.
+    // Use a name that no other account shares. The authenticator also finds attempts under the
+    // account's other names.
     let Some(name) = unique_name(&context, account) else { return Json(Vec::new()) };
     Json(failures::everywhere(&context, Some(&name), SHOWN).await.items)
 }
@@ -277,36 +285,38 @@ fn unique_name(context: &Context, account: &Account) -> Option<String> {
         .find(|name| context.directory.login(name).is_some_and(|owner| owner.id == account.id))
 }
 
-/// Old and new password. Deliberately without Debug.
+/// A request to change the caller's password.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct OwnPassword {
-    /// Password until now.
+    /// The current password.
     #[schema(format = Password)]
     old: String,
-    /// Password from now on.
+    /// The new password.
     #[schema(format = Password)]
     new: String,
-    /// Code of the second factor, or a recovery code; asked for with `second_factor` when it is missing.
+    /// A second-factor code or a recovery code. If one is required but missing, the error code is
+    /// `second_factor`.
     #[serde(default)]
     code: String,
 }
 
-/// How it stands with the caller's password, for the form that changes it.
+/// The status of the caller's password, for the password change form.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct OwnPasswordView {
-    /// Whether it can be changed here.
+    /// Whether the password can be changed here.
     can_change: bool,
-    /// Whether it lives in an external directory, which has rules of its own.
+    /// Whether the password is stored in an external directory, which has its own policy.
     in_directory: bool,
-    /// What a new one must be like, a phrase each; empty where a directory decides.
+    /// The requirements for a new password, one phrase each; empty if an external directory sets
+    /// them.
     rules: Vec<String>,
-    /// When it was set, in milliseconds since the Unix epoch, if that is known.
+    /// When the password was set, in milliseconds since the Unix epoch, if known.
     changed: Option<u64>,
-    /// When it must be changed, in milliseconds since the Unix epoch, if ever.
+    /// When the password expires, in milliseconds since the Unix epoch, if ever.
     expires: Option<u64>,
 }
 
-/// How it stands with the caller's password: whether it can be changed here, and what a new one must be like.
+/// Returns whether the caller's password can be changed here, and the requirements for a new one.
 #[utoipa::path(get, path = "/session/password", tag = "session",
     responses((status = 200, body = OwnPasswordView)))]
 pub(crate) async fn own_password(
@@ -326,8 +336,9 @@ pub(crate) async fn own_password(
     }))
 }
 
-/// Changes the caller's own password, in the external directory if it lives there and the source allows it. The one until now is asked for,
-/// so that an open browser is not enough. All sessions of the account end; this browser gets a new one.
+/// Changes the caller's password, in the external directory if it is stored there and the source
+/// allows it. The current password is required, so that an unattended browser is not sufficient.
+/// All sessions of the account end, and this browser gets a new one.
 #[utoipa::path(put, path = "/session/password", tag = "session", request_body = OwnPassword,
     responses((status = 204, description = "Changed")))]
 pub(crate) async fn change_own_password(
@@ -342,7 +353,7 @@ pub(crate) async fn change_own_password(
         return Err(super::people::password_elsewhere());
     }
     let name = context.directory.address_of(account).unwrap_or_else(|| account.name.clone());
-    // before anything is changed: an address can be that of several people
+    // Check this before changing anything, because several users can share an address.
     if context.directory.login(&name).is_none_or(|found| found.id != account.id) {
         return Err(refused(&Reason::WrongPassword).field("old"));
     }
@@ -359,7 +370,8 @@ pub(crate) async fn change_own_password(
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
 }
 
-/// The cookie of a new session in place of one that `done` has ended. The error does not look as if nothing had been done.
+/// Returns the cookie of a new session to replace one that was ended by the action described in
+/// `done`. The error makes clear that the action itself succeeded.
 pub(super) async fn next_session(
     context: &Context,
     identity: &Identity,

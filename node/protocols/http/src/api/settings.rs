@@ -1,4 +1,4 @@
-//! Settings: the table of the directory with its present values.
+//! Lists and changes the settings that the directory defines.
 
 use std::sync::Arc;
 
@@ -14,28 +14,28 @@ use crate::{Caller, Context, Input, Problem, problem::At};
 /// A setting.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SettingView {
-    /// Its name.
+    /// The setting's name.
     name: &'static str,
-    /// What it does, with its unit.
+    /// A description, including the unit.
     description: String,
     /// `bool`, `integer`, `text`, `choice`, `hosts`, `domain_addresses` or `networks`.
     kind: &'static str,
-    /// All values of a choice; empty for others.
+    /// The allowed values of a choice; empty for other kinds.
     choices: &'static [&'static str],
-    /// Smallest value of an integer.
+    /// The minimum value of an integer.
     min: Option<u64>,
-    /// Largest value of an integer, longest text in bytes.
+    /// The maximum value of an integer, or the maximum length of a text in bytes.
     max: Option<u64>,
-    /// Value now.
+    /// The current value.
     value: Value,
-    /// Default.
+    /// The default value.
     default: Value,
 }
 
 /// A new value.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct SettingInput {
-    /// The value; `null` goes back to the default.
+    /// The value; `null` restores the default.
     #[serde(default)]
     value: Value,
 }
@@ -74,7 +74,7 @@ pub(crate) async fn list_settings(State(context): State<Arc<Context>>) -> Json<V
     Json(SETTINGS.iter().map(|spec| view(&context, spec)).collect())
 }
 
-/// Sets a setting.
+/// Changes a setting.
 #[utoipa::path(put, path = "/settings/{name}", tag = "settings", params(("name" = String, Path)),
     request_body = SettingInput, responses((status = 200, body = SettingView)))]
 pub(crate) async fn set_setting(

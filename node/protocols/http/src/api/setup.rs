@@ -1,4 +1,4 @@
-//! What a node that is set up says about its set-up, and the description of the API.
+//! The set-up status of a configured node, and the OpenAPI document.
 
 use std::sync::Arc;
 
@@ -13,22 +13,22 @@ use utoipa::ToSchema;
 
 use crate::Context;
 
-/// How far the set-up is. This part of the program only runs once it is done.
+/// The set-up status. This API runs only after the set-up is complete.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SetupDone {
     /// Always `done`.
     stage: &'static str,
-    /// Where to sign on.
+    /// The URL of the sign-in page.
     address: String,
 }
 
-/// Says that the set-up is done.
+/// Reports that the set-up is complete.
 #[utoipa::path(get, path = "/setup", tag = "setup", responses((status = 200, body = SetupDone)))]
 pub(crate) async fn setup_state(State(context): State<Arc<Context>>) -> Json<SetupDone> {
     Json(SetupDone { stage: "done", address: format!("https://{}/", context.host) })
 }
 
-/// This document.
+/// Returns this OpenAPI document.
 #[utoipa::path(get, path = "/openapi.json", tag = "setup", responses((status = 200, description = "OpenAPI")))]
 pub(crate) async fn openapi_document() -> Response {
     ([(header::CONTENT_TYPE, "application/json")], super::openapi()).into_response()

@@ -1,4 +1,4 @@
-//! What people open to each other: folders of any kind, their names, shared mailboxes, public folders.
+//! Sharing: folders of any kind, delegates, shared mailboxes and public folders.
 
 mod deputies;
 mod folders;

@@ -1,4 +1,4 @@
-//! Sources: external directories that domains are mapped from.
+//! Sources: the external directories from which accounts are mapped.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use uuid::Uuid;
 use super::mapping::MappingInput;
 use crate::{Caller, Context, Input, Problem, SourcePreview, SourceReport, problem::At, validate};
 
-/// Longest list of certificates in bytes.
+/// The maximum size of a list of PEM certificates.
 const CA: usize = 64 * 1024;
 
-/// How a connection to a source is protected.
+/// The TLS mode of the connection to a source.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TlsName {
@@ -28,7 +28,7 @@ pub(crate) enum TlsName {
     StartTls,
 }
 
-/// What kind of directory a source is.
+/// The kind of directory.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum KindName {
@@ -61,105 +61,111 @@ impl From<SourceKind> for KindName {
     }
 }
 
-/// A source. Its password is never shown.
+/// A source. Its password is never returned.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SourceView {
-    /// Its id.
+    /// The source ID.
     id: Uuid,
     /// Name for administrators.
     name: String,
-    /// Its kind.
+    /// The kind of directory.
     kind: KindName,
-    /// Mail domain that it is mapped into.
+    /// The mail domain into which accounts are mapped.
     domain: Uuid,
     /// Name of the directory's domain.
     directory_domain: String,
-    /// Controllers as `host` or `host:port`; empty: found by SRV records.
+    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+    /// through SRV records.
     controllers: Vec<String>,
-    /// Protection.
+    /// The TLS mode.
     tls: TlsName,
-    /// Certificate authorities (PEM); empty: the system's.
+    /// The trusted CAs (PEM). If empty, the system's CAs are used.
     ca: String,
     /// Account to bind with.
     bind_name: String,
     /// Whether a password is stored.
     has_password: bool,
-    /// Where to search; empty: everywhere.
+    /// The search base; empty for the whole directory.
     base: String,
-    /// LDAP filter that users must match; empty: all.
+    /// An LDAP filter that users must match; empty for all users.
     user_filter: String,
-    /// Accounts that may disappear in one sync before the administrator is asked, in percent.
+    /// The percentage of accounts that may disappear in one sync without an administrator's
+    /// confirmation.
     removal_threshold_percent: u8,
-    /// Whether it is read at all.
+    /// Whether the source is synchronised.
     enabled: bool,
-    /// Whether it has been read completely at least once.
+    /// Whether at least one full sync has completed.
     read: bool,
-    /// How changes are found: `dirsync`, `usn_changed` or `modify_timestamp`; empty: it is read whole each time.
+    /// The change tracking method: `dirsync`, `usn_changed` or `modify_timestamp`. It is empty if
+    /// every sync is a full sync.
     follows: &'static str,
-    /// Last problem in words; empty when all is well.
+    /// The last error; empty if there is none.
     problem: String,
-    /// Accounts that come from it.
+    /// The number of accounts from this source.
     accounts: usize,
 }
 
-/// A source to make, change or try. Deliberately without Debug.
+/// A source to create, update or preview.
 #[derive(Clone, Deserialize, ToSchema)]
 pub(crate) struct SourceInput {
     /// Name for administrators.
     #[serde(default)]
     name: String,
-    /// Its kind; cannot be changed later.
+    /// The kind of directory. It cannot be changed later.
     #[serde(default)]
     kind: KindName,
-    /// Mail domain that it is mapped into; the primary one if missing.
+    /// The mail domain into which accounts are mapped. The default is the primary domain.
     #[serde(default)]
     domain: Option<Uuid>,
     /// Name of the directory's domain, such as `ad.example.test`.
     directory_domain: String,
-    /// Controllers as `host` or `host:port`; empty: found by SRV records.
+    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+    /// through SRV records.
     #[serde(default)]
     controllers: Vec<String>,
-    /// Protection.
+    /// The TLS mode.
     #[serde(default)]
     tls: TlsName,
-    /// Certificate authorities (PEM); empty: the system's.
+    /// The trusted CAs (PEM). If empty, the system's CAs are used.
     #[serde(default)]
     ca: String,
     /// Account to bind with: DN, `user@domain` or `DOMAIN\user`.
     bind_name: String,
-    /// Its password; missing keeps the stored one, unless the password would go to another server.
+    /// The bind password. If omitted, the stored password is kept, unless it would be sent to a
+    /// different server.
     #[serde(default)]
     #[schema(format = Password)]
     bind_password: Option<String>,
-    /// Where to search; empty: everywhere.
+    /// The search base; empty for the whole directory.
     #[serde(default)]
     base: String,
-    /// LDAP filter that users must match; empty: all.
+    /// An LDAP filter that users must match; empty for all users.
     #[serde(default)]
     user_filter: String,
-    /// Accounts that may disappear in one sync before the administrator is asked, in percent.
+    /// The percentage of accounts that may disappear in one sync without an administrator's
+    /// confirmation.
     #[serde(default = "SourceInput::default_threshold")]
     removal_threshold_percent: u8,
-    /// Whether it is read at all; yes if missing.
+    /// Whether the source is synchronised. The default is true.
     #[serde(default = "SourceInput::default_enabled")]
     enabled: bool,
 }
 
-/// A source to try.
+/// A source to preview.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct PreviewInput {
     #[serde(flatten)]
     source: SourceInput,
-    /// The stored source whose password and mapping to use if none are given.
+    /// The stored source whose password and mapping are used if none are given.
     #[serde(default)]
     id: Option<Uuid>,
-    /// The mapping to try.
+    /// The mapping to preview.
     #[serde(default)]
     mapping: Option<MappingInput>,
 }
 
 impl PreviewInput {
-    /// What is to be read, how it is mapped, and the password.
+    /// Returns the source to read, its mapping and the bind password.
     pub(super) fn wanted(
         &self,
         context: &Context,
@@ -205,7 +211,7 @@ impl SourceView {
     }
 }
 
-/// See [`SourceView::follows`].
+/// Returns the value of [`SourceView::follows`].
 fn follows(spec: &SourceSpec) -> &'static str {
     let watermark = spec.watermark.as_deref().and_then(Watermark::decode);
     match (watermark, spec.kind) {
@@ -272,8 +278,9 @@ impl SourceInput {
             .ok_or_else(|| Problem::not_found("domain").field("domain"))
     }
 
-    /// The password to use. A stored one goes only to where it went until now: otherwise whoever can edit a source
-    /// could have it sent to a server of his own.
+    /// Returns the bind password. A stored password is reused only for the same servers, CAs and
+    /// bind account. Otherwise anyone who can edit a source could have it sent to a server that
+    /// they control.
     fn password(
         &self,
         context: &Context,
@@ -326,7 +333,7 @@ pub(crate) async fn list_sources(State(context): State<Arc<Context>>) -> Json<Ve
     Json(context.directory.sources().iter().map(|spec| SourceView::of(&context, spec)).collect())
 }
 
-/// One source.
+/// Returns a source.
 #[utoipa::path(get, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceView)))]
 pub(crate) async fn get_source(
@@ -336,7 +343,7 @@ pub(crate) async fn get_source(
     Ok(Json(SourceView::of(&context, &*find(&context, id)?)))
 }
 
-/// Makes a source; it is read at once and kept current from then on.
+/// Creates a source. It is synchronised immediately and kept up to date afterwards.
 #[utoipa::path(post, path = "/sources", tag = "sources", request_body = SourceInput,
     responses((status = 201, body = SourceView)))]
 pub(crate) async fn create_source(
@@ -347,7 +354,7 @@ pub(crate) async fn create_source(
     Ok((StatusCode::CREATED, put(&context, &caller, None, &input).await?))
 }
 
-/// Changes a source.
+/// Updates a source.
 #[utoipa::path(put, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     request_body = SourceInput, responses((status = 200, body = SourceView)))]
 pub(crate) async fn update_source(
@@ -360,7 +367,7 @@ pub(crate) async fn update_source(
     put(&context, &caller, Some(&before), &input).await
 }
 
-/// Removes a source; its accounts become disabled and stay.
+/// Removes a source. Its accounts are disabled but not removed.
 #[utoipa::path(delete, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_source(
@@ -378,7 +385,7 @@ pub(crate) async fn remove_source(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Reads a source as it is described here and says what would be mapped. Writes nothing.
+/// Reads the described source and reports what would be mapped. This operation changes nothing.
 #[utoipa::path(post, path = "/sources/preview", tag = "sources", request_body = PreviewInput,
     responses((status = 200, body = SourcePreview)))]
 pub(crate) async fn preview_source(
@@ -389,7 +396,7 @@ pub(crate) async fn preview_source(
     context.sources.preview(spec, options, password).await.map(Json).map_err(not_read)
 }
 
-/// Reads a source now.
+/// Synchronises a source now.
 #[utoipa::path(post, path = "/sources/{id}/sync", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceReport)))]
 pub(crate) async fn sync_source(
@@ -400,7 +407,8 @@ pub(crate) async fn sync_source(
     context.sources.sync(source.id).await.map(Json).map_err(not_read)
 }
 
-/// Confirms that the accounts that are gone from a source are really gone, and reads it: they are disabled.
+/// Confirms the removal of the accounts that have disappeared from a source, and synchronises it.
+/// Those accounts are disabled.
 #[utoipa::path(post, path = "/sources/{id}/confirm", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceReport)))]
 pub(crate) async fn confirm_source(

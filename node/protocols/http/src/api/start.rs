@@ -1,4 +1,4 @@
-//! What the pages must know before they show anything. It is written into each page, so that it costs no request.
+//! The data that the web UI needs before it renders. It is embedded in each page to save a request.
 
 use std::sync::Arc;
 
@@ -16,18 +16,19 @@ use utoipa::ToSchema;
 use super::{logos, negotiate, session};
 use crate::{Caller, Context, Peer, headers};
 
-/// What the pages begin with.
+/// The initial data of the web UI.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Start {
-    /// Version of the program; empty for strangers.
+    /// The server version; empty for unauthenticated clients.
     release: String,
-    /// Look and rights, of the user's domain or else of the host name. Strangers get what the sign-on page shows.
+    /// The appearance and permissions of the user's domain, or else of the host name.
+    /// Unauthenticated clients get only what the sign-in page shows.
     appearance: Value,
-    /// Who is signed on.
+    /// The signed-in caller.
     session: Option<session::WhoAmI>,
-    /// What the user has chosen on the pages for mail.
+    /// The user's webmail preferences.
     preferences: Value,
-    /// Whether a sign-on by what the computer knows of its user can work here.
+    /// Whether single sign-on is available to this client.
     tickets: bool,
 }
 
@@ -60,7 +61,8 @@ impl Start {
     }
 }
 
-/// Without what is not set. `computer` is that of who is signed on.
+/// Serialises the appearance settings, omitting unset values. `computer` is `None` for an
+/// unauthenticated client.
 fn shown(context: &Context, look: &Appearance, computer: Option<Computer>) -> Value {
     let mut fields = vec![
         ("name", json!(look.name)),
@@ -88,7 +90,8 @@ fn shown(context: &Context, look: &Appearance, computer: Option<Computer>) -> Va
     fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
 }
 
-/// What the pages begin with. They ask for it when they were opened by a link of another site, which brings no cookie, and after a sign-on.
+/// Returns the initial data of the web UI. The UI requests it after signing in, and when it was
+/// opened by a link on another site, because such a request carries no cookie.
 #[utoipa::path(get, path = "/start", tag = "session", responses((status = 200, body = Start)))]
 pub(crate) async fn start(
     State(context): State<Arc<Context>>,

@@ -1,4 +1,4 @@
-//! The state of the node on one page.
+//! The status overview of a node.
 
 use std::sync::Arc;
 
@@ -19,30 +19,30 @@ const LOW_DISK: u64 = 2 << 30;
 const FREE_SPACE: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
     The node then accepts mail again by itself, and sending servers retry.";
 
-/// The state of the node.
+/// The status of the node.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Status {
-    /// Version of the program.
+    /// The server version.
     version: String,
     /// Host name.
     host: String,
-    /// Present time of the node, in milliseconds since the Unix epoch.
+    /// The node's current time, in milliseconds since the Unix epoch.
     now: u64,
     /// When the node started.
     started: u64,
-    /// Whether the node serves everything.
+    /// Whether all services are available.
     ready: bool,
-    /// Free bytes where the data is; missing if it cannot be read.
+    /// The free bytes on the data disk; null if the value cannot be read.
     disk_free: Option<u64>,
-    /// How many there are.
+    /// The numbers of accounts, domains, sources and queued messages.
     counts: Counts,
     /// Raft groups of this node.
     groups: Vec<RaftGroup>,
-    /// What needs attention, the gravest first.
+    /// The problems that need attention, most severe first.
     problems: Vec<StatusProblem>,
 }
 
-/// How many there are.
+/// The numbers of accounts, domains, sources and queued messages.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Counts {
     /// Domains.
@@ -64,34 +64,34 @@ pub(crate) struct Counts {
 /// One Raft group.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RaftGroup {
-    /// Its number.
+    /// The group ID.
     id: u64,
-    /// Its name.
+    /// The group name.
     name: String,
-    /// The node that leads it, where known.
+    /// The leader node, if known.
     leader: Option<u64>,
     /// Current term.
     term: u64,
     /// Last index in the log.
     last_log: u64,
-    /// Last index that took effect.
+    /// The last applied index.
     applied: u64,
     /// Last index that is in a durable checkpoint.
     checkpoint: u64,
-    /// Why it no longer acknowledges, if so.
+    /// The reason why the replica has stopped acknowledging writes, if it has.
     failed: Option<String>,
     /// Whether a full disk prevents this replica from accepting writes.
     disk_full: bool,
 }
 
-/// Something that needs attention.
+/// A problem that needs attention.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct StatusProblem {
-    /// Whether something does not work now.
+    /// Whether the problem is critical, that is, something is failing now.
     pub(super) grave: bool,
-    /// What it is.
+    /// A description of the problem.
     pub(super) message: String,
-    /// What to do.
+    /// The suggested remedy.
     pub(super) remedy: String,
 }
 
@@ -111,7 +111,7 @@ impl From<GroupStatus> for RaftGroup {
     }
 }
 
-/// The state of the node.
+/// Returns the status of the node.
 #[utoipa::path(get, path = "/status", tag = "status", responses((status = 200, body = Status)))]
 pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> {
     let groups: Vec<RaftGroup> = (context.groups)().into_iter().map(RaftGroup::from).collect();
@@ -150,7 +150,7 @@ pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> 
     })
 }
 
-/// A text as a sentence of its own.
+/// Capitalises a text and appends a full stop.
 fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
@@ -227,7 +227,8 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
     }
     let sources = context.directory.sources();
     for source in sources.iter().filter(|source| source.enabled && !source.problem.is_empty()) {
-        // who has left there can still sign on here
+        // This is critical, because users who were removed from the directory can still log in
+        // here.
         add(
             true,
             format!("the source {}: {}", source.name, source.problem),

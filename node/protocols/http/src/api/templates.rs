@@ -1,4 +1,4 @@
-//! Templates for new users. What is made from one does not change with it later.
+//! Templates for new users. Changing a template does not affect the users created from it.
 
 use std::sync::Arc;
 
@@ -11,33 +11,35 @@ use uuid::Uuid;
 use super::accounts::RightsName;
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// Most address patterns, and most groups, of a template.
+/// The maximum number of address patterns, and of groups, in a template.
 const MAX_LIST: usize = 50;
 
-/// What new users get.
+/// The initial settings of new users.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Template {
-    /// Its name.
+    /// The template name.
     pub(crate) name: String,
-    /// Copied to the users.
+    /// The description, which is copied to the users.
     pub(crate) description: String,
-    /// Only for users of this domain.
+    /// Restricts the template to this domain.
     pub(crate) domain: Option<Uuid>,
-    /// Rights.
+    /// The users' administrative rights.
     pub(crate) rights: RightsName,
-    /// Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+    /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
+    /// applies.
     pub(crate) quota_bytes: Option<u64>,
-    /// Largest number of items; missing or 0 is unlimited.
+    /// The maximum number of items; unlimited if omitted or 0.
     pub(crate) quota_items: Option<u64>,
-    /// Whether the users send and receive mail inside the own domain only.
+    /// Whether the users can exchange mail only within their own domain.
     pub(crate) own_domain_only: bool,
-    /// Largest message in bytes that the users may send; missing or 0 is what all may.
+    /// The maximum size in bytes of a message that the users send. If omitted or 0, the global
+    /// limit applies.
     pub(crate) max_message_bytes: Option<u64>,
     /// Local groups that the users become members of.
     pub(crate) groups: Vec<Uuid>,
-    /// Further addresses with `{name}`, `{given}` and `{surname}` in them, such as `{given}.{surname}`. One that a user has no parts
-    /// for is left out.
+    /// Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
+    /// such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
     pub(crate) addresses: Vec<String>,
 }
 
@@ -47,7 +49,7 @@ pub(crate) struct TemplateView {
     id: Uuid,
     #[serde(flatten)]
     template: Template,
-    /// Names of the groups, in their order; empty for one that is no longer there.
+    /// The names of the groups in the same order; an empty string for a removed group.
     group_names: Vec<String>,
 }
 
@@ -81,14 +83,14 @@ impl Template {
         Ok(self)
     }
 
-    /// A template that is stored.
+    /// Loads a stored template.
     pub(crate) fn find(context: &Context, id: Uuid) -> Result<Self, Problem> {
         let text = context.directory.document(Space::Template, id.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok())
             .ok_or_else(|| Problem::not_found("template").field("template"))
     }
 
-    /// The addresses of a user.
+    /// Expands the address patterns for a user.
     pub(crate) fn addresses_of(&self, name: &str, given: &str, surname: &str) -> Vec<String> {
         let filled =
             self.addresses.iter().filter_map(|pattern| fill(pattern, name, given, surname));
@@ -98,7 +100,8 @@ impl Template {
     }
 }
 
-/// The local part that a pattern makes; `None` if a part is missing or has letters that addresses do not have.
+/// Expands an address pattern. Returns `None` if a part is missing or contains characters that are
+/// not valid in an address.
 fn fill(pattern: &str, name: &str, given: &str, surname: &str) -> Option<String> {
     let mut address = pattern.to_owned();
     for (mark, part) in [("{name}", name), ("{given}", given), ("{surname}", surname)] {
@@ -138,7 +141,7 @@ pub(crate) async fn list_templates(State(context): State<Arc<Context>>) -> Json<
     Json(found)
 }
 
-/// Makes a template.
+/// Creates a template.
 #[utoipa::path(post, path = "/templates", tag = "users", request_body = Template,
     responses((status = 201, body = TemplateView)))]
 pub(crate) async fn create_template(
@@ -151,7 +154,7 @@ pub(crate) async fn create_template(
     Ok((StatusCode::CREATED, Json(TemplateView::of(&context, id, template))))
 }
 
-/// Changes a template; users that were made from it stay as they are.
+/// Updates a template. Users that were created from it are not changed.
 #[utoipa::path(put, path = "/templates/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = Template,
     responses((status = 200, body = TemplateView)))]
 pub(crate) async fn update_template(

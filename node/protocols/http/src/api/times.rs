@@ -1,4 +1,4 @@
-//! Times with a name, used where something is done in some hours only.
+//! Named time ranges, which restrict a task to certain hours.
 
 use std::sync::Arc;
 
@@ -10,34 +10,34 @@ use utoipa::ToSchema;
 use super::relay::keep;
 use crate::{Caller, Context, Input, Problem, problem::At, validate};
 
-/// Times that have a name.
+/// A named time range.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TimesView {
-    /// Their name.
+    /// The name of the time range.
     name: String,
-    /// Such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`.
+    /// The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`.
     times: String,
-    /// For people.
+    /// A description for administrators.
     description: String,
-    /// What names them.
+    /// The settings that refer to this time range.
     used_by: Vec<String>,
 }
 
-/// All times.
+/// All time ranges.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct AllTimes {
-    /// By name.
+    /// The time ranges, sorted by name.
     items: Vec<TimesView>,
 }
 
-/// Times to be set.
+/// The definition of a time range.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TimesInput {
-    /// Parts with commas between them: `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`, `2026-12-24 - 2027-01-01`. Where there are
-    /// dates and other parts, one of each has to hold.
+    /// Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
+    /// `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
     times: String,
-    /// For people.
+    /// A description for administrators.
     #[serde(default)]
     description: String,
 }
@@ -49,14 +49,14 @@ fn view(context: &Context, name: String, range: TimeRange) -> TimesView {
     TimesView { name, times: range.times, description: range.description, used_by }
 }
 
-/// All times that have a name.
+/// Lists the named time ranges.
 #[utoipa::path(get, path = "/times", tag = "settings", responses((status = 200, body = AllTimes)))]
 pub(crate) async fn list_times(State(context): State<Arc<Context>>) -> Json<AllTimes> {
     let all = context.directory.time_ranges().into_iter();
     Json(AllTimes { items: all.map(|(name, range)| view(&context, name, range)).collect() })
 }
 
-/// Gives times a name, or changes them.
+/// Creates or replaces a named time range.
 #[utoipa::path(put, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
     request_body = TimesInput, responses((status = 200, body = TimesView)))]
 pub(crate) async fn put_times(
@@ -81,7 +81,7 @@ pub(crate) async fn put_times(
     Ok(Json(view(&context, name, range)))
 }
 
-/// Removes times that nothing names.
+/// Removes a time range. The time range must not be in use.
 #[utoipa::path(delete, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_times(

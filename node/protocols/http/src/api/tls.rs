@@ -1,4 +1,4 @@
-//! The certificate that clients of all nodes see.
+//! The TLS certificate that all nodes present to clients.
 
 mod ending;
 mod kept;
@@ -26,42 +26,46 @@ pub use names::OrderedNames;
 use super::status::StatusProblem;
 use crate::{Caller, Context, Input, Problem};
 
-/// The certificate that clients see.
+/// The certificate that is presented to clients.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TlsView {
-    /// Whether an administrator gave one for all nodes; otherwise each node has one of the domain's own authority.
+    /// Whether one certificate is installed for all nodes. Otherwise each node has its own, issued
+    /// by the internal CA.
     given: bool,
-    /// Whether it was ordered from an authority by itself.
+    /// Whether the certificate was obtained automatically through ACME.
     ordered: bool,
-    /// That it ends soon, in words; missing while there is time.
+    /// A warning that the certificate expires soon; otherwise null.
     warning: Option<String>,
-    /// Names that it is good for; of own ones those that all nodes have.
+    /// The names that the certificate covers. For certificates from the internal CA, these are the
+    /// names that all nodes share.
     names: Vec<String>,
-    /// Hosts of nodes, and further names from the settings, that it is not good for: clients that ask for them are warned.
+    /// The node host names and configured additional names that the certificate does not cover.
+    /// Clients that use them get a warning.
     missing: Vec<String>,
-    /// Who certifies it.
+    /// The issuer.
     issuer: String,
-    /// Last day, in milliseconds since the Unix epoch; missing for own ones, which renew themselves.
+    /// The expiry time, in milliseconds since the Unix epoch; null for certificates from the
+    /// internal CA, which are renewed automatically.
     ends: Option<u64>,
-    /// SHA-256 of the given certificate, or of the own authority.
+    /// The SHA-256 fingerprint of the installed certificate, or of the internal CA.
     fingerprint: String,
-    /// Kinds of keys that the node that answers has certificates for, the most wanted first: each client is shown the first that it
-    /// can use.
+    /// The key types for which the responding node has certificates, in order of preference. Each
+    /// client is offered the first that it supports.
     kinds: Vec<String>,
-    /// Clients that could not connect to the node that answers in the last days, the newest first.
+    /// The TLS handshake failures of the last few days on the responding node, newest first.
     misfits: Vec<MisfitView>,
-    /// Orders of certificates.
+    /// The ACME status.
     orders: OrdersView,
 }
 
-/// A client that could not connect.
+/// A failed TLS handshake.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MisfitView {
-    /// Where it came from.
+    /// The client's IP address.
     address: String,
-    /// When it tried last, in milliseconds since the Unix epoch.
+    /// The time of the last attempt, in milliseconds since the Unix epoch.
     at: u64,
-    /// What was in the way.
+    /// The reason for the failure.
     reason: String,
 }
 
@@ -76,46 +80,48 @@ impl MisfitView {
     }
 }
 
-/// How ordering certificates goes (ACME, RFC 8555).
+/// The status of ACME certificate orders (RFC 8555).
 #[derive(Serialize, ToSchema)]
 pub(crate) struct OrdersView {
-    /// Whether certificates are ordered: an administrator has agreed to the terms of the authority.
+    /// Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
+    /// service.
     agreed: bool,
-    /// Directory URL of the authority.
+    /// The directory URL of the CA.
     directory: String,
-    /// Names of nodes that no public authority certifies, and that are not ordered therefore.
+    /// The node names that are omitted from orders because no public CA certifies them.
     left_out: Vec<String>,
-    /// Where its terms of service can be read; empty until it was asked.
+    /// The URL of the CA's terms of service; empty until the CA has been contacted.
     terms: String,
     /// Why the last attempt failed; empty if it did not.
     problem: String,
-    /// When it is tried again after a failure, in milliseconds since the Unix epoch.
+    /// The time of the next retry after a failure, in milliseconds since the Unix epoch.
     next: Option<u64>,
 }
 
 /// A certificate for all nodes.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct TlsInput {
-    /// The certificate and those between it and its authority, in PEM.
+    /// The certificate and its intermediate certificates, in PEM format.
     certificate: String,
-    /// Its private key, in PEM, without a password.
+    /// The unencrypted private key, in PEM format.
     #[schema(value_type = String)]
     key: Zeroizing<String>,
-    /// A second certificate with its chain, for clients that cannot use the key of the first one: one has an RSA key, the other one an
-    /// ECDSA key. Without it the node makes one itself, by the domain's own authority.
+    /// A second certificate chain for clients that do not support the first key. One key must be
+    /// RSA and the other ECDSA. If omitted, the node issues a second certificate from the internal
+    /// CA.
     second_certificate: Option<String>,
-    /// Its private key, in PEM, without a password.
+    /// The unencrypted private key of the second certificate, in PEM format.
     #[schema(value_type = Option<String>)]
     second_key: Option<Zeroizing<String>>,
 }
 
-/// What clients see.
+/// Returns the certificate that is presented to clients.
 #[utoipa::path(get, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
 pub(crate) async fn get_tls(State(context): State<Arc<Context>>) -> Result<Json<TlsView>, Problem> {
     view(&context).map(Json)
 }
 
-/// Takes a certificate into use on all nodes, within seconds.
+/// Installs a certificate. All nodes use it within seconds.
 #[utoipa::path(put, path = "/tls", tag = "settings", request_body = TlsInput,
     responses((status = 200, body = TlsView)))]
 pub(crate) async fn put_tls(
@@ -147,19 +153,19 @@ pub(crate) async fn put_tls(
     view(&context).map(Json)
 }
 
-/// Goes back to certificates of the domain's own authority.
+/// Reverts to certificates from the internal CA.
 #[utoipa::path(delete, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
 pub(crate) async fn remove_tls(
     State(context): State<Arc<Context>>,
     caller: Caller,
 ) -> Result<Json<TlsView>, Problem> {
     not_ordered(&context)?;
-    // a secret is replaced, never removed
+    // Secrets cannot be removed, so store an empty value.
     context.auth.put_secret(caller.actor, CLIENT_CERTIFICATE, b"").await?;
     view(&context).map(Json)
 }
 
-/// A certificate and its key that can be used now.
+/// Checks that a certificate has not expired and matches its key.
 fn pair(
     certificate: String,
     key: Zeroizing<String>,
@@ -176,7 +182,7 @@ fn pair(
     Ok(KeyPair { certificate, key, ..KeyPair::default() })
 }
 
-/// What is ordered would take the place of what is given soon.
+/// Fails while ACME is enabled, because an ordered certificate would soon replace an installed one.
 fn not_ordered(context: &Context) -> Result<(), Problem> {
     if !context.directory.flag(key::ACME) {
         return Ok(());
@@ -186,7 +192,7 @@ fn not_ordered(context: &Context) -> Result<(), Problem> {
     Err(Problem::new(StatusCode::CONFLICT, "ordered", message).remedy(remedy))
 }
 
-/// The domain's own authority, for clients to trust.
+/// Downloads the certificate of the internal CA, for clients to trust.
 #[utoipa::path(get, path = "/tls/authority", tag = "settings",
     responses((status = 200, content_type = "application/x-pem-file", body = String)))]
 pub(crate) async fn get_tls_authority(
@@ -202,7 +208,7 @@ pub(crate) async fn get_tls_authority(
     Ok((headers, authority.certificate))
 }
 
-/// The domain's own authority, where it is what clients have to trust.
+/// Returns the certificate of the internal CA if clients have to trust it.
 pub(super) fn authority(context: &Context) -> Option<CertificateDer<'static>> {
     if secret(context, CLIENT_CERTIFICATE).is_some() {
         return None;
@@ -276,7 +282,7 @@ fn orders_view(context: &Context) -> OrdersView {
     }
 }
 
-/// How ordering goes; `None` where nothing is ordered.
+/// Returns the ACME state, or `None` if ACME is disabled.
 fn orders(context: &Context) -> Option<Ordering> {
     if !context.directory.flag(key::ACME) {
         return None;
@@ -294,13 +300,14 @@ fn orders(context: &Context) -> Option<Ordering> {
     Some(kept)
 }
 
-/// What to say of the certificate that this node shows, if it ends soon.
+/// Returns a warning if the certificate that this node presents expires soon.
 fn ending(context: &Context) -> Option<Ending> {
     let now = (context.env.clock.now().0 / 1000) as i64;
     Ending::of(&context.tls.presented()?, &context.directory, &context.auth, now)
 }
 
-/// An administrator has agreed to the terms, maybe once more: what was in the way is tried again at once.
+/// Records that an administrator has accepted the terms of service, possibly again, so that a
+/// blocked order is retried immediately.
 pub(super) async fn agreed(context: &Context, caller: &Caller) -> Result<(), Problem> {
     let Some(kept) = context.auth.secret(CERTIFICATE_ORDERS) else { return Ok(()) };
     let again =
@@ -309,7 +316,7 @@ pub(super) async fn agreed(context: &Context, caller: &Caller) -> Result<(), Pro
     Ok(context.auth.put_secret(actor, CERTIFICATE_ORDERS, &again.to_bytes()).await?)
 }
 
-/// What administrators have to see of certificates before clients do.
+/// Returns the certificate problems that administrators should see before clients are affected.
 pub(super) fn problems(context: &Context) -> Vec<StatusProblem> {
     let mut problems = Vec::new();
     if let Some(Ending { grave, message, remedy, .. }) = ending(context) {

@@ -1,4 +1,5 @@
-//! Updates of appliances: an update comes in parts or from a web server, and goes through the nodes one by one.
+//! Appliance updates. An update is uploaded in chunks or fetched from a web server, and is then
+//! installed on one node at a time.
 
 use std::sync::Arc;
 
@@ -12,42 +13,42 @@ use crate::{
     validate,
 };
 
-/// Where a part of an update belongs.
+/// The position of a chunk within an update.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PartPlace {
-    /// Bytes before it; 0 begins a new upload.
+    /// The offset of the chunk in bytes; 0 starts a new upload.
     offset: u64,
-    /// Bytes of the whole update.
+    /// The total size of the update in bytes.
     size: u64,
 }
 
-/// Where an update can be had.
+/// The location of an update.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FetchInput {
-    /// URL on a web server. What comes is signed, so `http` will do.
+    /// The URL of the update. Updates are signed, so `http` is sufficient.
     url: String,
 }
 
-/// Which nodes are to be updated.
+/// The nodes to update.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RoundInput {
-    /// Their numbers; empty: all appliances.
+    /// The node IDs; empty for all appliances.
     #[serde(default)]
     nodes: Vec<u64>,
 }
 
-/// A release that starts now.
+/// The release that the node is now starting.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Reverted {
-    /// Its version.
+    /// The version of the release.
     version: String,
 }
 
-/// Writes what was asked into the audit log.
+/// Records a request in the audit log.
 async fn note(context: &Context, caller: &Caller, text: String) {
     tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "update");
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
@@ -55,7 +56,7 @@ async fn note(context: &Context, caller: &Caller, text: String) {
     }
 }
 
-/// Releases of all nodes, the update that is offered, and how the last round went.
+/// Returns the releases of all nodes, the staged update and the status of the last rolling update.
 #[utoipa::path(get, path = "/updates", tag = "updates", responses((status = 200, body = UpdateStatus)))]
 pub(crate) async fn update_status(
     State(context): State<Arc<Context>>,
@@ -63,7 +64,7 @@ pub(crate) async fn update_status(
     Ok(Json(context.updates.status().await?))
 }
 
-/// Takes a part of an update, of at most 1 MiB. When all are there, its signature is checked.
+/// Uploads a chunk of an update, of at most 1 MiB. The signature is verified after the last chunk.
 #[utoipa::path(put, path = "/updates/file", tag = "updates", params(PartPlace),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = OfferedUpdate)))]
@@ -75,7 +76,7 @@ pub(crate) async fn put_update_part(
     Ok(Json(context.updates.put_part(place.offset, place.size, part).await?))
 }
 
-/// Begins to fetch an update from a web server. How far it is, the status says.
+/// Starts downloading an update from a web server. The update status shows the progress.
 #[utoipa::path(post, path = "/updates/fetch", tag = "updates", request_body = FetchInput,
     responses((status = 202, description = "Begun")))]
 pub(crate) async fn fetch_update(
@@ -92,7 +93,8 @@ pub(crate) async fn fetch_update(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// Begins to update nodes with what is offered: one after the other, until the first failure.
+/// Starts a rolling update with the staged release. Nodes are updated one at a time, until the
+/// first failure.
 #[utoipa::path(post, path = "/updates/round", tag = "updates", request_body = RoundInput,
     responses((status = 202, body = UpdateRound)))]
 pub(crate) async fn begin_round(
@@ -106,7 +108,8 @@ pub(crate) async fn begin_round(
     Ok((StatusCode::ACCEPTED, Json(round)))
 }
 
-/// Stops the round. A node that is being updated ends that; the ones after it stay as they are.
+/// Stops the rolling update. A node that is being updated finishes, and the remaining nodes are
+/// left unchanged.
 #[utoipa::path(delete, path = "/updates/round", tag = "updates",
     responses((status = 204, description = "Stopped")))]
 pub(crate) async fn stop_round(
@@ -118,7 +121,7 @@ pub(crate) async fn stop_round(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lets the machine of this node start the release that was good before, at once.
+/// Reverts this node's machine to its previous working release immediately.
 #[utoipa::path(post, path = "/updates/revert", tag = "updates", responses((status = 202, body = Reverted)))]
 pub(crate) async fn revert_update(
     State(context): State<Arc<Context>>,

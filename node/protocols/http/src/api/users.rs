@@ -1,4 +1,4 @@
-//! Users.
+//! User endpoints.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -26,15 +26,15 @@ use crate::{
     problem::{At, Params},
 };
 
-/// What the mailbox of a user is for.
+/// The purpose of a user's mailbox.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum MailboxPurpose {
-    /// It is somebody's.
+    /// A personal mailbox.
     Person,
-    /// Its members open it.
+    /// A shared mailbox, which its members open.
     Shared,
-    /// It has the public folders of its domain.
+    /// The mailbox that holds a domain's public folders.
     Public,
 }
 
@@ -43,106 +43,113 @@ pub(crate) enum MailboxPurpose {
 pub(crate) struct UserView {
     #[serde(flatten)]
     account: AccountView,
-    /// What the mailbox is for.
+    /// The purpose of the mailbox.
     purpose: MailboxPurpose,
-    /// Person.
+    /// Personal details.
     person: PersonView,
     /// Kerberos principals.
     principals: Vec<String>,
-    /// Further names to sign on with.
+    /// Additional login names.
     login_names: Vec<String>,
-    /// Whether there is a password that lives here.
+    /// Whether the user has a locally stored password.
     has_password: bool,
-    /// Whether another password must be chosen at the next sign-on.
+    /// Whether the user must change the password at the next sign-in.
     must_change_password: bool,
     /// When the password was set, in milliseconds since the Unix epoch, if that is known.
     password_changed: Option<u64>,
     /// When the account expires, in milliseconds since the Unix epoch.
     expires: Option<u64>,
-    /// Last sign-on to any service, up to an hour late, in milliseconds since the Unix epoch; missing if none is known.
+    /// The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
+    /// an hour, and is null if none is known.
     last_sign_on: Option<u64>,
-    /// To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+    /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
     last_service: Option<&'static str>,
-    /// Own rights.
+    /// The rights assigned directly to the user.
     rights: RightsName,
-    /// Rights with those of groups.
+    /// The rights including those from groups.
     effective_rights: RightsName,
-    /// Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+    /// The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
+    /// applies.
     quota_bytes: Option<u64>,
-    /// Largest number of items; missing is unlimited.
+    /// The maximum number of items; null means unlimited.
     quota_items: Option<u64>,
-    /// Whether the user sends and receives mail inside the own domain only.
+    /// Whether the user can exchange mail only within the user's own domain.
     own_domain_only: bool,
-    /// The same, also if a group says so.
+    /// Whether that restriction applies, either directly or through a group.
     effective_own_domain_only: bool,
-    /// Largest message in bytes that the user may send; missing is what all may.
+    /// The maximum size in bytes of a message that the user sends. If null, the global limit
+    /// applies.
     max_message_bytes: Option<u64>,
-    /// The store that the mailbox is in, where there is one.
+    /// The store that holds the mailbox, if any.
     store: Option<u64>,
-    /// Bytes in use; only when one user is asked for.
+    /// The bytes in use. Present only when a single user is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     used_bytes: Option<u64>,
-    /// Items in use; only when one user is asked for.
+    /// The number of items. Present only when a single user is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     used_items: Option<u64>,
-    /// Whether there is a photo; only when one user is asked for.
+    /// Whether the user has a photo. Present only when a single user is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     has_photo: Option<bool>,
-    /// Whether the user can be removed; one that an external directory still has is only disabled.
+    /// Whether the user can be removed. A user who still exists in an external directory can only
+    /// be disabled.
     removable: bool,
-    /// Who gets the mailbox, while the user is being removed.
+    /// The mailbox transfer, while the user is being removed.
     successor: Option<SuccessorView>,
 }
 
 /// A page of users.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct UserPage {
-    /// The page.
+    /// The users on this page.
     items: Vec<UserView>,
-    /// How many there are in all.
+    /// The total number of users.
     total: usize,
 }
 
-/// A user to make or to change. Deliberately without Debug.
+/// A user to create or update.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct UserInput {
     #[serde(flatten)]
     account: AccountInput,
-    /// Person.
+    /// Personal details.
     #[serde(default)]
     person: PersonView,
-    /// First password; only when a user is made. Without one the user cannot sign on with a password.
+    /// The initial password; only on creation. Without one, the user cannot sign in with a
+    /// password.
     #[serde(default)]
     #[schema(format = Password)]
     password: Option<String>,
-    /// Whether the user must choose another password at the first sign-on; only when a user is made.
+    /// Whether the user must change the password at the first sign-in; only on creation.
     #[serde(default)]
     must_change_password: bool,
-    /// Own rights.
+    /// The rights assigned directly to the user.
     #[serde(default)]
     rights: RightsName,
-    /// Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+    /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
+    /// applies.
     #[serde(default)]
     quota_bytes: Option<u64>,
-    /// Largest number of items; missing or 0 is unlimited.
+    /// The maximum number of items; unlimited if omitted or 0.
     #[serde(default)]
     quota_items: Option<u64>,
-    /// Whether the user sends and receives mail inside the own domain only.
+    /// Whether the user can exchange mail only within the user's own domain.
     #[serde(default)]
     own_domain_only: bool,
-    /// Largest message in bytes that the user may send; missing or 0 is what all may.
+    /// The maximum size in bytes of a message that the user sends. If omitted or 0, the global
+    /// limit applies.
     #[serde(default)]
     max_message_bytes: Option<u64>,
-    /// Template for what is missing here; only when a user is made.
+    /// The template that supplies omitted values; only on creation.
     #[serde(default)]
     template: Option<Uuid>,
 }
 
-/// Who has not signed on for long.
+/// Selects inactive users.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Idle {
-    /// Only users who have not signed on for so many days, and are there as long.
+    /// Matches users who have existed, and have not signed in, for at least this many days.
     idle_days: Option<u32>,
 }
 
@@ -230,7 +237,7 @@ pub(crate) async fn list_users(
     Json(UserPage { items, total })
 }
 
-/// One user, with what the mailbox uses.
+/// Returns a user with the mailbox usage.
 #[utoipa::path(get, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = UserView)))]
 pub(crate) async fn get_user(
@@ -242,7 +249,7 @@ pub(crate) async fn get_user(
     Ok(Json(UserView::with_usage(&context, &account).await))
 }
 
-/// Makes a local user with a mailbox.
+/// Creates a local user with a mailbox.
 #[utoipa::path(post, path = "/users", tag = "users", request_body = UserInput,
     responses((status = 201, body = UserView)))]
 pub(crate) async fn create_user(
@@ -254,7 +261,7 @@ pub(crate) async fn create_user(
     Ok((StatusCode::CREATED, Json(UserView::of(&context, &account))))
 }
 
-/// The domain that an account is made in.
+/// Returns the domain in which an account is created.
 pub(super) fn domain_of(
     context: &Context,
     caller: &Caller,
@@ -269,7 +276,7 @@ pub(super) fn domain_of(
         .ok_or_else(|| Problem::not_found("domain").field("domain"))
 }
 
-/// A local group by name.
+/// Looks up a local group by name.
 pub(super) fn group_named(context: &Context, domain: DomainId, name: &str) -> Option<Arc<Account>> {
     let found = context.directory.named(domain, &name.to_lowercase()).into_iter();
     let mut groups = found.filter_map(|entry| entry.account());
@@ -277,14 +284,14 @@ pub(super) fn group_named(context: &Context, domain: DomainId, name: &str) -> Op
     groups.find(is_ours).map(Arc::new)
 }
 
-/// What puts a new user into groups, to be stored together with it.
+/// Returns the changes that add a new user to groups. They are stored together with the user.
 fn joined(context: &Context, groups: &[Arc<Account>], member: AccountId) -> Vec<Change> {
     let mut seen = HashSet::new();
     let groups = groups.iter().filter(|group| seen.insert(group.id));
     groups.map(|group| accounts::edit_members(context, group, &[member], &[])).collect()
 }
 
-/// What the template has where the input has nothing.
+/// Fills omitted values from the template and returns the template's groups.
 fn with_template(
     context: &Context,
     domain: DomainId,
@@ -315,7 +322,8 @@ fn with_template(
     Ok(template.groups)
 }
 
-/// Groups that new users get into. Each is looked at once, however many users are looked at.
+/// Caches the lookups and rights checks of the groups that new users join, so that an import checks
+/// each group only once.
 #[derive(Default)]
 pub(super) struct Joins {
     named: HashMap<(DomainId, String), Option<Arc<Account>>>,
@@ -324,7 +332,7 @@ pub(super) struct Joins {
 }
 
 impl Joins {
-    /// See [`group_named`].
+    /// Caches the result of [`group_named`].
     pub(super) fn named(
         &mut self,
         context: &Context,
@@ -335,7 +343,7 @@ impl Joins {
         known.or_insert_with(|| group_named(context, domain, name)).clone()
     }
 
-    /// A local group of a template; `None` for one that was removed since.
+    /// Returns a local group of a template, or `None` if it has been removed.
     fn of_template(
         &mut self,
         context: &Context,
@@ -358,7 +366,8 @@ impl Joins {
     }
 }
 
-/// A new user that nothing speaks against as things stand. Deliberately without Debug.
+/// A validated user that has not been stored yet. It does not implement `Debug`, because it holds a
+/// password.
 pub(super) struct Planned {
     pub(super) account: Account,
     join: Vec<Arc<Account>>,
@@ -367,8 +376,8 @@ pub(super) struct Planned {
     must_change_password: bool,
 }
 
-/// Everything about a new user that can be decided before anything is written, the checks of the directory included. The addresses
-/// are those that it will get mail by.
+/// Validates a new user as far as is possible without writing, including the directory's own
+/// checks. Also returns the addresses at which the user will receive mail.
 pub(super) async fn plan(
     context: &Context,
     caller: &Caller,
@@ -410,7 +419,8 @@ pub(super) async fn plan(
     Ok((Planned { account, join, limits, password, must_change_password }, addresses))
 }
 
-/// Makes a local user with a mailbox, and puts it into the local groups of these names and of its template.
+/// Creates a local user with a mailbox, and adds the user to the named local groups and those of
+/// the template.
 pub(super) async fn make(
     context: &Context,
     caller: &Caller,
@@ -422,7 +432,8 @@ pub(super) async fn make(
     put_new(context, caller, account, kept).await
 }
 
-/// Makes a local user who has the id of a removed one, and so that one's mailbox; `more` is done in the same step.
+/// Creates a local user with the id, and therefore the mailbox, of a removed user. `extra_changes`
+/// are applied atomically with it.
 pub(super) async fn make_again(
     context: &Context,
     caller: &Caller,
@@ -432,13 +443,13 @@ pub(super) async fn make_again(
 ) -> Result<Arc<Account>, Problem> {
     let mut planned = plan(context, caller, input, &[], &mut Joins::default()).await?.0;
     planned.account.id = id;
-    // what is left of the sessions of then must not count again
+    // Any remaining sessions of the removed user must not become valid again.
     context.auth.sign_out(caller.actor.clone(), id).await?;
     let (account, kept) = settle(context, planned).await;
     accounts::put_with(context, caller, account, [kept, more].concat()).await
 }
 
-/// A new account with its password, and what is to be stored together with it.
+/// Hashes the password and returns the account with the changes that are stored together with it.
 async fn settle(context: &Context, planned: Planned) -> (Account, Vec<Change>) {
     let Planned { mut account, join, limits, password, must_change_password } = planned;
     let mut kept = Vec::new();
@@ -451,7 +462,7 @@ async fn settle(context: &Context, planned: Planned) -> (Account, Vec<Change>) {
     (account, kept)
 }
 
-/// Makes the mailbox of a new user, then stores the account with what belongs to it.
+/// Creates the mailbox of a new user, then stores the account together with `changes`.
 pub(super) async fn put_new(
     context: &Context,
     caller: &Caller,
@@ -464,7 +475,8 @@ pub(super) async fn put_new(
     match accounts::put_with(context, caller, account, kept).await {
         Ok(account) => Ok(account),
         Err(problem) => {
-            // Nobody knows the id, so an empty mailbox that stays behind after a failure harms nobody.
+            // The id is not used anywhere, so an empty mailbox that is left behind after a failure
+            // is harmless.
             let store = GroupId(store.0);
             let _ = context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await;
             Err(problem)
@@ -472,8 +484,8 @@ pub(super) async fn put_new(
     }
 }
 
-/// Changes a user. Quotas of mapped users, rights, description and whether the address book shows them are changed here too;
-/// everything else of mapped users is changed in their directory.
+/// Updates a user. For a user from an external directory, the quotas, rights, description and
+/// address book visibility are changed here, and everything else is changed in the directory.
 #[utoipa::path(put, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserInput,
     responses((status = 200, body = UserView)))]
 pub(crate) async fn update_user(
@@ -508,7 +520,8 @@ fn default_quota(context: &Context) -> Option<u64> {
     (bytes > 0).then_some(bytes)
 }
 
-/// Where new mailboxes go: into a store that is led here, so that it is near to whoever makes them.
+/// Returns the store for new mailboxes. A store that this node leads is preferred, because it is
+/// close to whoever creates them.
 pub(crate) fn new_store(context: &Context) -> StoreId {
     let mut stores = context.directory.stores();
     stores.retain(|store| !store.retired);
@@ -517,12 +530,12 @@ pub(crate) fn new_store(context: &Context) -> StoreId {
     near.or(stores.first()).map_or(StoreId(1), |store| store.id)
 }
 
-/// Makes the mailbox of a user, or sets the quota of one that is there.
+/// Creates a user's mailbox, or updates the quota of an existing one.
 pub(crate) async fn create_mailbox(context: &Context, account: &Account) -> Result<(), Problem> {
     let mailbox = MailboxId(account.id.0);
     let (bytes, items) = context.directory.quota(account);
     let request = Request::CreateMailbox { mailbox, quota: Quota { bytes, items } };
-    // the directory may not know of the account yet
+    // The directory may not contain the account yet.
     let store = account.user().and_then(|user| user.store);
     let store = store.map_or_else(|| context.stores.store_of(mailbox), |id| GroupId(id.0));
     match context.stores.request_in(store, request).await? {

@@ -1,4 +1,5 @@
-//! What people want of the filter: lists of senders, rules of the administrator, and the users' own rules.
+//! Filter configuration: allow and block lists, the administrator's mail rules and users' own
+//! rules.
 
 use std::sync::Arc;
 
@@ -14,22 +15,24 @@ use uuid::Uuid;
 use super::{accounts, domains, networks};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// Rules of the administrator for mail from outside.
+/// The administrator's rules for inbound external mail.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailRules {
-    /// In their order: the first that takes, sets aside or refuses ends the list.
+    /// The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
+    /// junk or rejects it.
     rules: Vec<MailRule>,
 }
 
-/// How a user's mail is sorted.
+/// A user's mail rules.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SortingView {
-    /// Rules and out-of-office reply; empty if a script that somebody wrote by hand is in use.
+    /// The rules and the out-of-office reply; empty if a hand-written script is active.
     rules: UserRules,
-    /// Name of a script in use that the pages did not write, or that was changed by hand; empty: there is none.
+    /// The name of the active script if the web UI did not generate it or it was edited by hand;
+    /// otherwise empty.
     by_hand: String,
-    /// Its text.
+    /// The text of that script.
     text: String,
 }
 
@@ -56,13 +59,13 @@ fn own(caller: &Caller) -> Result<&Account, Problem> {
     caller.account.as_deref().ok_or_else(|| Problem::forbidden("the command line has no mailbox"))
 }
 
-/// Whose mail is always or never wanted, by everybody.
+/// Returns the global allow and block lists.
 #[utoipa::path(get, path = "/senders", tag = "mail", responses((status = 200, body = SenderList)))]
 pub(crate) async fn get_senders(State(context): State<Arc<Context>>) -> Json<SenderList> {
     Json(rules::sender_list(&context.directory, Uuid::nil()))
 }
 
-/// Sets whose mail is always or never wanted, by everybody.
+/// Sets the global allow and block lists.
 #[utoipa::path(put, path = "/senders", tag = "mail", request_body = SenderList,
     responses((status = 200, body = SenderList)))]
 pub(crate) async fn put_senders(
@@ -73,7 +76,7 @@ pub(crate) async fn put_senders(
     set_senders(&context, caller.actor, (Uuid::nil(), String::new()), list).await
 }
 
-/// Whose mail is always or never wanted in a domain.
+/// Returns the allow and block lists of a domain.
 #[utoipa::path(get, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = SenderList)))]
 pub(crate) async fn get_domain_senders(
@@ -85,7 +88,7 @@ pub(crate) async fn get_domain_senders(
     Ok(Json(rules::sender_list(&context.directory, domain.id.0)))
 }
 
-/// Sets whose mail is always or never wanted in a domain.
+/// Sets the allow and block lists of a domain.
 #[utoipa::path(put, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
     request_body = SenderList, responses((status = 200, body = SenderList)))]
 pub(crate) async fn put_domain_senders(
@@ -99,7 +102,7 @@ pub(crate) async fn put_domain_senders(
     set_senders(&context, caller.actor, whose, list).await
 }
 
-/// Whose mail the caller always or never wants.
+/// Returns the caller's allow and block lists.
 #[utoipa::path(get, path = "/session/senders", tag = "session", responses((status = 200, body = SenderList)))]
 pub(crate) async fn own_senders(
     State(context): State<Arc<Context>>,
@@ -108,7 +111,7 @@ pub(crate) async fn own_senders(
     Ok(Json(rules::sender_list(&context.directory, own(&caller)?.id.0)))
 }
 
-/// Sets whose mail the caller always or never wants.
+/// Sets the caller's allow and block lists.
 #[utoipa::path(put, path = "/session/senders", tag = "session", request_body = SenderList,
     responses((status = 200, body = SenderList)))]
 pub(crate) async fn put_own_senders(
@@ -121,13 +124,13 @@ pub(crate) async fn put_own_senders(
     set_senders(&context, caller.actor.clone(), whose, list).await
 }
 
-/// Rules of the administrator for mail from outside.
+/// Returns the administrator's rules for inbound external mail.
 #[utoipa::path(get, path = "/mail-rules", tag = "mail", responses((status = 200, body = MailRules)))]
 pub(crate) async fn get_mail_rules(State(context): State<Arc<Context>>) -> Json<MailRules> {
     Json(MailRules { rules: rules::mail_rules(&context.directory) })
 }
 
-/// Replaces the rules of the administrator for mail from outside.
+/// Replaces the administrator's rules for inbound external mail.
 #[utoipa::path(put, path = "/mail-rules", tag = "mail", request_body = MailRules,
     responses((status = 200, body = MailRules)))]
 pub(crate) async fn put_mail_rules(
@@ -172,7 +175,8 @@ fn sorting(context: &Context, account: &Account) -> Json<SortingView> {
     Json(SortingView { rules: rules.unwrap_or_default(), by_hand, text })
 }
 
-/// Writes the script of the pages and brings it into use. One that somebody wrote by hand stays, out of use.
+/// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
+/// kept.
 async fn set_sorting(
     context: &Context,
     actor: Actor,
@@ -220,7 +224,7 @@ async fn set_sorting(
     Ok(sorting(context, account))
 }
 
-/// How the caller's mail is sorted, and the out-of-office reply.
+/// Returns the caller's mail rules and out-of-office reply.
 #[utoipa::path(get, path = "/session/rules", tag = "session", responses((status = 200, body = SortingView)))]
 pub(crate) async fn own_rules(
     State(context): State<Arc<Context>>,
@@ -229,7 +233,7 @@ pub(crate) async fn own_rules(
     Ok(sorting(&context, own(&caller)?))
 }
 
-/// Sets how the caller's mail is sorted, and the out-of-office reply.
+/// Sets the caller's mail rules and out-of-office reply.
 #[utoipa::path(put, path = "/session/rules", tag = "session", request_body = UserRules,
     responses((status = 200, body = SortingView)))]
 pub(crate) async fn put_own_rules(
@@ -240,7 +244,7 @@ pub(crate) async fn put_own_rules(
     set_sorting(&context, caller.actor.clone(), own(&caller)?, rules).await
 }
 
-/// How a user's mail is sorted, and the out-of-office reply.
+/// Returns a user's mail rules and out-of-office reply.
 #[utoipa::path(get, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = SortingView)))]
 pub(crate) async fn user_rules(
@@ -251,7 +255,7 @@ pub(crate) async fn user_rules(
     Ok(sorting(&context, &*accounts::find(&context, &caller, "user", id)?))
 }
 
-/// Sets how a user's mail is sorted, and the out-of-office reply: for who has forgotten it.
+/// Sets a user's mail rules and out-of-office reply, for example for a user who forgot to set one.
 #[utoipa::path(put, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
     request_body = UserRules, responses((status = 200, body = SortingView)))]
 pub(crate) async fn put_user_rules(

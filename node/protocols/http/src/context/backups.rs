@@ -1,4 +1,4 @@
-//! Backups as administrators take them.
+//! Backups that administrators download as a single file.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -16,64 +16,64 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-/// How long a backup that was asked for waits to be taken.
+/// How long a requested backup waits for its download.
 const WAITS: Duration = Duration::from_secs(60);
 
-/// The bytes of a backup as they are made. An error is the reason why there are no more.
+/// The bytes of a backup as they are generated. An error ends the stream and gives the reason.
 pub type BackupBytes = mpsc::Receiver<Result<Bytes, String>>;
 
-/// The last backup that was taken to its end.
+/// The last backup that was downloaded completely.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LastBackup {
-    /// When it was begun, in milliseconds since 1970.
+    /// When the backup started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub at: Timestamp,
-    /// Mailboxes in it.
+    /// The number of mailboxes.
     pub mailboxes: u64,
-    /// Messages in them.
+    /// The number of messages.
     pub messages: u64,
-    /// Bytes of those.
+    /// The total size of the messages in bytes.
     pub bytes: u64,
 }
 
-/// A backup in one file that somebody has asked for.
+/// A request for a single-file backup.
 pub struct WantedBackup {
-    /// What it is encrypted with.
+    /// The passphrase that encrypts the backup.
     pub passphrase: Zeroizing<String>,
-    /// The restore point that it is made of; `None`: the present.
+    /// The restore point to export, or `None` for the current data.
     pub point: Option<(Repository, PointInfo)>,
 }
 
-/// Makes backups.
+/// Creates single-file backups.
 pub trait BackupControl: Send + Sync {
-    /// Begins one of the whole domain. It goes on as fast as its bytes are taken, and ends when nobody
-    /// does. The error is for the administrator.
+    /// Starts a backup of the whole domain. It proceeds as fast as its bytes are read, and stops
+    /// when they are not read any more. The error message is meant for the administrator.
     fn begin(&self, actor: Actor, wanted: WantedBackup) -> Result<BackupBytes, String>;
 
-    /// Why a passphrase is not taken, if so.
+    /// Returns the reason why a passphrase is not acceptable, if any.
     fn problem(&self, passphrase: &str) -> Option<String>;
 
-    /// The last one, of whichever node.
+    /// Returns the last backup made on any node.
     fn last(&self) -> Option<LastBackup>;
 }
 
-/// A backup that was asked for and is about to be taken: a browser can only fetch a large file by a plain address.
+/// A requested backup that awaits its download. The request takes two steps because a browser can
+/// download a large file only from a plain URL.
 struct Ticket {
     id: Uuid,
     wanted: WantedBackup,
     until: Instant,
 }
 
-/// [`BackupControl`] and the backup that waits to be taken, if any.
+/// A [`BackupControl`] and the backup that awaits its download, if any.
 pub struct Backups {
-    /// Makes them.
     pub control: Arc<dyn BackupControl>,
     waiting: Mutex<Option<Ticket>>,
     plans: OnceLock<Plans>,
 }
 
 impl super::Context {
-    /// The plans for backups.
+    /// Returns the backup plans.
     pub fn plans(&self) -> &Plans {
         let new = || Plans::new(self.directory.clone(), self.auth.clone(), self.env.clone());
         self.backups.plans.get_or_init(new)
@@ -81,26 +81,26 @@ impl super::Context {
 }
 
 impl Backups {
-    /// None waits.
     pub fn new(control: Arc<dyn BackupControl>) -> Self {
         Self { control, waiting: Mutex::default(), plans: OnceLock::new() }
     }
 
-    /// The number by which the backup can be taken, once, within a minute. One that waited before does not count any more.
+    /// Returns an id with which the backup can be downloaded once, within a minute. It replaces any
+    /// pending request.
     pub(crate) fn prepare(&self, wanted: WantedBackup) -> Uuid {
         let (id, until) = (Uuid::new_v4(), Instant::now() + WAITS);
         *self.waiting.lock() = Some(Ticket { id, wanted, until });
         id
     }
 
-    /// The backup that waits under this number.
+    /// Takes the pending request with this id, unless it has expired.
     pub(crate) fn take(&self, id: Uuid) -> Option<WantedBackup> {
         let ticket = self.waiting.lock().take_if(|ticket| ticket.id == id)?;
         (ticket.until > Instant::now()).then_some(ticket.wanted)
     }
 }
 
-/// A node that makes none, for tests.
+/// A [`BackupControl`] that creates no backups, for tests.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoBackups;
 

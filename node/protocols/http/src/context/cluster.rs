@@ -1,4 +1,5 @@
-//! What can be seen and done in the cluster: handed in by the node, used by API, pages and command line.
+//! The interface to the cluster. The node implements it, and the API, the web UI and the command
+//! line use it.
 
 use std::time::Duration;
 
@@ -12,13 +13,14 @@ use super::cluster_types::{
     ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
 };
 
-/// Why something of the cluster was not done.
+/// The reason why a cluster operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterError {
-    /// It would lose data, or makes no sense as things are; nothing was changed. The text says why and what to do.
+    /// The operation would lose data or is invalid in the current state, and nothing was changed.
+    /// The text gives the reason and the remedy.
     #[error("{0}")]
     Refused(String),
-    /// Not now: no majority, or a node that is needed does not answer. May be repeated.
+    /// There is no quorum, or a required node is not responding. The operation can be retried.
     #[error("{0}")]
     Unavailable(String),
     /// There is no such node, store, invite, move or account.
@@ -26,7 +28,7 @@ pub enum ClusterError {
     NotFound(String),
 }
 
-/// What comes back from the cluster.
+/// The future result of a cluster operation.
 pub type ClusterResult<T> = BoxFuture<Result<T, ClusterError>>;
 
 /// The health of another cluster member, as this node observes it.
@@ -42,13 +44,16 @@ pub struct PeerHealth {
     pub disk_full: Option<bool>,
 }
 
-/// The cluster as administrators see and steer it. Answers of every node are the same, whoever leads.
+/// Inspects and administers the cluster. Every node gives the same results, whichever node leads.
 pub trait ClusterControl: Send + Sync {
-    /// Whether settings can be changed at this moment; the error says why not, as the rest of a sentence: `this node
-    /// reaches no majority of the cluster (node 2 cannot be reached)`. Asked before every change and by every page: answers at once, from memory.
+    /// Checks whether settings can be changed now. The error gives the reason as a sentence
+    /// fragment, such as `this node reaches no majority of the cluster (node 2 cannot be reached)`.
+    /// It is called before every change and by every page, so it must return immediately from
+    /// memory.
     fn writable(&self) -> Result<(), String>;
 
-    /// The whole state. Asks the other nodes, waits at most two seconds for each and leaves unknown what none answered.
+    /// Returns the full status. It queries the other nodes, waits at most two seconds for each, and
+    /// leaves values unknown if no node reported them.
     fn status(&self) -> ClusterResult<ClusterStatus>;
 
     /// The health of all other members. The call uses cached reports and never blocks.
@@ -56,15 +61,16 @@ pub trait ClusterControl: Send + Sync {
         Vec::new()
     }
 
-    /// The newest failed sign-ons that the other nodes remember, only of `name` if given, at most `limit` of each; and which nodes did not
-    /// answer within a second.
+    /// Returns the newest failed logins recorded by the other nodes, at most `limit` per node and
+    /// optionally only those of `name`. The result also lists the nodes that did not respond within
+    /// a second.
     fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {
         let _ = (name, limit);
         Box::pin(std::future::ready(FailureList::default()))
     }
 
-    /// Makes an invite for one node. `host`: only a node of this name may use it. `lifetime` is bounded by
-    /// [`NewInvite::LONGEST`].
+    /// Creates an invite for one node. If `host` is given, only a node with that name may use it.
+    /// `lifetime` is limited to [`NewInvite::MAX_LIFETIME`].
     fn invite(
         &self,
         actor: Actor,
@@ -72,20 +78,23 @@ pub trait ClusterControl: Send + Sync {
         lifetime: Duration,
     ) -> ClusterResult<NewInvite>;
 
-    /// Invites that were made, newest first, used and expired ones of the last days too.
+    /// Returns the invites, newest first, including those used or expired in the last few days.
     fn invites(&self) -> ClusterResult<Vec<InviteView>>;
 
-    /// Makes an invite worthless at once.
+    /// Revokes an invite immediately.
     fn revoke_invite(&self, actor: Actor, id: Uuid) -> ClusterResult<()>;
 
-    /// Lets in the node that waits with an invite, if it has the fingerprint that the administrator has seen.
+    /// Admits the node that is waiting with an invite, if it has the fingerprint that the
+    /// administrator has confirmed.
     fn let_in(&self, actor: Actor, invite: Uuid, fingerprint: String) -> ClusterResult<()>;
 
-    /// Moves of mailboxes: the running and waiting ones first, then the last ended ones.
+    /// Returns the mailbox moves: first the running and waiting ones, then those that ended most
+    /// recently.
     fn moves(&self) -> ClusterResult<Vec<MoveView>>;
 
-    /// What an order would do (`dry_run`), or does it. A plan with [`ClusterPlan::refuses`] is not carried out and is
-    /// answered as it is, not as an error. What takes long (moves, re-seeding) has begun when this returns.
+    /// Runs a command or, with `dry_run`, only plans it. A plan with [`ClusterPlan::refuses`] is
+    /// not carried out and is returned normally, not as an error. Long-running work, such as moves
+    /// and reseeding, has started when this returns.
     fn order(
         &self,
         actor: Actor,
@@ -94,14 +103,14 @@ pub trait ClusterControl: Send + Sync {
     ) -> ClusterResult<ClusterOutcome>;
 }
 
-/// One node without a cluster around it, for tests.
+/// A [`ClusterControl`] for a single node without a cluster, for tests.
 #[derive(Clone, Debug, Default)]
 pub struct NoCluster {
-    /// What [`ClusterControl::status`] answers.
+    /// The result of [`ClusterControl::status`].
     pub status: ClusterStatus,
-    /// Why settings cannot be changed; `None`: they can.
+    /// The reason why settings are read-only, or `None` if they are writable.
     pub read_only: Option<String>,
-    /// What [`ClusterControl::order`] answers, done or not.
+    /// The plan that [`ClusterControl::order`] returns, whether or not it is carried out.
     pub plan: ClusterPlan,
 }
 

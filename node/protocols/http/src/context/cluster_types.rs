@@ -1,4 +1,4 @@
-//! What the cluster says and is told, as the API shows it.
+//! The API types for cluster status and cluster commands.
 
 use std::{fmt, time::Duration};
 
@@ -6,49 +6,51 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The state of the cluster. What no node could tell is missing. Times are milliseconds since the Unix epoch.
+/// The status of the cluster. Values that no node could report are null. Times are in milliseconds
+/// since the Unix epoch.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterStatus {
     /// Name of the cluster: its primary domain.
     pub name: String,
-    /// The node that answers.
+    /// The ID of the responding node.
     pub this_node: u64,
-    /// Whether settings can be changed here at this moment.
+    /// Whether settings can currently be changed on this node.
     pub settings_writable: bool,
-    /// Why not, as the rest of a sentence; empty when they can.
+    /// The reason why settings are read-only, as a sentence fragment; empty if they are writable.
     pub read_only_reason: String,
     /// The group that replicates the directory and all settings.
     pub domain_group: DomainGroupView,
-    /// All nodes, removed ones too.
+    /// All nodes, including removed ones.
     pub nodes: Vec<ClusterNode>,
-    /// How each node reaches each other one.
+    /// The connectivity between each pair of nodes.
     pub matrix: Vec<ClusterLink>,
     /// All stores.
     pub stores: Vec<ClusterStore>,
-    /// Moves of mailboxes that run or wait.
+    /// The running and waiting mailbox moves.
     pub moves: Vec<MoveView>,
-    /// What the cluster is about to do by itself.
+    /// The actions that the cluster is about to take automatically.
     pub planned: Vec<PlannedAction>,
-    /// Who certifies nodes.
+    /// The CA that issues node certificates.
     pub authority: AuthorityView,
-    /// What an order to go on without lost nodes waits for on the node that answers; empty when there is none.
+    /// What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
+    /// is in progress.
     pub recovery: String,
-    /// What needs attention, the gravest first, one sentence each.
+    /// The problems that need attention, most severe first, one sentence each.
     pub warnings: Vec<String>,
 }
 
-/// The group of the directory.
+/// The Raft group that replicates the directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct DomainGroupView {
-    /// The node that leads it; missing while there is none.
+    /// The leader; null while there is none.
     pub leader: Option<u64>,
-    /// Whether a majority of the voters answers.
+    /// Whether a quorum of the voters is responding.
     pub quorum: bool,
-    /// Nodes that vote.
+    /// The voting nodes.
     pub voters: Vec<u64>,
-    /// Nodes that have it without a vote.
+    /// The nodes that have a non-voting replica.
     pub learners: Vec<u64>,
-    /// Level of commands that all nodes understand.
+    /// The feature level that all nodes support.
     pub level: u32,
     /// The membership change in progress, if any.
     pub membership_change: Option<MembershipChange>,
@@ -66,45 +68,47 @@ pub struct MembershipChange {
 /// A node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterNode {
-    /// Its number, never used again.
+    /// The node ID, which is never reused.
     pub id: u64,
-    /// Its host name.
+    /// The node's host name.
     pub host: String,
-    /// Its site.
+    /// The node's site.
     pub site: String,
-    /// Its state.
+    /// The node's state.
     pub state: ClusterNodeState,
-    /// Whether it answers the node that was asked.
+    /// Whether the responding node can reach this node.
     pub reachable: bool,
-    /// Since when it has (not) answered.
+    /// When the node last became reachable or unreachable.
     pub since: Option<u64>,
-    /// Where other nodes reach it.
+    /// The addresses at which other nodes reach this node.
     pub addresses: Vec<String>,
-    /// Version of its program.
+    /// The server version.
     pub version: String,
-    /// Highest level of commands that it understands.
+    /// The highest feature level that the node supports.
     pub level: u32,
-    /// Days until its node certificate ends.
+    /// The number of days until the node certificate expires.
     pub certificate_days: Option<i64>,
-    /// Its clock minus ours in milliseconds.
+    /// The node's clock minus that of the responding node, in milliseconds.
     pub clock_difference_ms: Option<i64>,
-    /// Free bytes where its data is.
+    /// The free bytes on the data disk.
     pub disk_free: Option<u64>,
-    /// Size of that disk in bytes.
+    /// The size of the data disk in bytes.
     pub disk_total: Option<u64>,
-    /// How long it has been running, in seconds.
+    /// The uptime in seconds.
     pub uptime: Option<u64>,
-    /// Changes of the directory that it has still to get; while nobody leads, those that another node has and it has not.
+    /// The number of directory changes that the node has yet to receive. Without a leader, this
+    /// counts the changes that another node has and this one lacks.
     pub domain_lag: Option<u64>,
-    /// When the last change of the directory was made that it has; told only while nobody leads.
+    /// The time of the node's latest directory change. It is reported only while there is no
+    /// leader.
     pub domain_last_change: Option<u64>,
-    /// Stores that it leads.
+    /// The stores that the node leads.
     pub stores_led: Vec<u64>,
-    /// Stores of which it has a replica.
+    /// The stores of which the node has a replica.
     pub stores_held: Vec<u64>,
-    /// What would be lost or stop if it died for good at this moment, in words.
+    /// A description of what would be lost or interrupted if the node failed permanently now.
     pub what_if_lost: String,
-    /// What is wrong with it, in words; empty when all is well.
+    /// A description of the node's problem; empty if it is healthy.
     pub problem: String,
 }
 
@@ -112,48 +116,48 @@ pub struct ClusterNode {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ClusterNodeState {
-    /// It takes part.
+    /// The node is in service.
     #[default]
     Active,
-    /// It is being emptied and goes then, or stays without mailboxes.
+    /// The node is being drained. It then leaves, or stays without mailboxes.
     Draining,
-    /// It was removed and is refused for good.
+    /// The node was removed and is rejected permanently.
     Removed,
 }
 
-/// How one node reaches another, measured by the first.
+/// The connectivity from one node to another, as measured by the first.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterLink {
-    /// Who measured.
+    /// The measuring node.
     pub from: u64,
-    /// Who was measured.
+    /// The measured node.
     pub to: u64,
-    /// Whether it answered.
+    /// Whether the measured node responded.
     pub reachable: bool,
-    /// Round trip in microseconds, median of the last measurements.
+    /// The median round-trip time of the latest measurements, in microseconds.
     pub round_trip_us: Option<u64>,
-    /// Why it is not reachable.
+    /// The reason why the node is unreachable.
     pub problem: String,
 }
 
 /// A store.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterStore {
-    /// Its number.
+    /// The store ID.
     pub id: u64,
-    /// The node that should lead it.
+    /// The preferred leader.
     pub home: u64,
-    /// The node that leads it; missing while there is none.
+    /// The leader; null while there is none.
     pub leader: Option<u64>,
-    /// How many replicas it should have.
+    /// The desired number of replicas.
     pub wanted: u32,
-    /// Its replicas.
+    /// The replicas.
     pub replicas: Vec<ClusterReplica>,
-    /// Mailboxes in it.
+    /// The number of mailboxes.
     pub mailboxes: u64,
     /// Size in bytes, bodies included.
     pub bytes: u64,
-    /// Whether a majority of its voters answers: mail is taken and changes are possible.
+    /// Whether a quorum of the voters is responding, so that the store accepts mail and changes.
     pub quorum: bool,
     /// The membership change in progress, if any.
     pub membership_change: Option<MembershipChange>,
@@ -162,131 +166,133 @@ pub struct ClusterStore {
 /// A replica of a store.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterReplica {
-    /// Where.
+    /// The node that holds the replica.
     pub node: u64,
-    /// Whether it votes.
+    /// Whether the replica is a voter.
     pub voter: bool,
-    /// Whether it answers the leader.
+    /// Whether the replica responds to the leader.
     pub reachable: bool,
-    /// Entries that it has still to get; while nobody leads, those that another replica has and it has not.
+    /// The number of log entries that the replica has yet to receive. Without a leader, this counts
+    /// the entries that another replica has and this one lacks.
     pub lag: Option<u64>,
-    /// When the last change was made that it has; told only while nobody leads.
+    /// The time of the replica's latest change. It is reported only while there is no leader.
     pub last_change: Option<u64>,
-    /// Whether it has everything: entries and bodies.
+    /// Whether the replica has all log entries and message bodies.
     pub complete: bool,
-    /// Bodies that it has still to get.
+    /// The number of message bodies that the replica has yet to receive.
     pub missing_bodies: Option<u64>,
-    /// How far its seeding is, in percent; missing when it is not being seeded.
+    /// The seeding progress in percent; null if the replica is not being seeded.
     pub progress: Option<f64>,
 }
 
-/// Something that the cluster is about to do by itself.
+/// An action that the cluster is about to take automatically.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct PlannedAction {
-    /// What, such as `node 4 becomes a voter of the domain group`.
+    /// The action, such as `node 4 becomes a voter of the domain group`.
     pub action: String,
-    /// Why.
+    /// The reason for the action.
     pub reason: String,
 }
 
 /// The cluster's certificate authority.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct AuthorityView {
-    /// SHA-256 of its certificate, in hexadecimal.
+    /// The SHA-256 fingerprint of the CA certificate, in hexadecimal.
     pub fingerprint: String,
-    /// Days until it ends.
+    /// The number of days until the CA certificate expires.
     pub days: Option<i64>,
-    /// SHA-256 of the new one while it is being replaced; empty when it is not.
+    /// The SHA-256 fingerprint of the new CA during a rotation; otherwise empty.
     pub next_fingerprint: String,
-    /// Nodes that have not yet a certificate of the new one.
+    /// The nodes that do not yet have a certificate from the new CA.
     pub waiting_for: Vec<u64>,
 }
 
 /// A new invite, shown once.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct NewInvite {
-    /// Its id, for revoking it.
+    /// The invite ID, for revoking it.
     pub id: Uuid,
-    /// The code. Whoever has it can join one node until it expires.
+    /// The code. Anyone who has it can join one node until it expires.
     pub code: String,
-    /// When it stops being good.
+    /// The expiry time.
     pub expires: u64,
-    /// Addresses in the code: the new node must reach one of them.
+    /// The addresses in the code. The new node must be able to reach one of them.
     pub addresses: Vec<String>,
 }
 
 impl NewInvite {
-    /// How long it can be good at most.
+    /// The maximum lifetime of an invite.
     pub const LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 }
 
-// not derived: the code is a secret
+// `Debug` is not derived, because the code is a secret.
 impl fmt::Debug for NewInvite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NewInvite").field("id", &self.id).finish_non_exhaustive()
     }
 }
 
-/// An invite as it is listed: without its code.
+/// An invite, without its code.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct InviteView {
-    /// Its id.
+    /// The invite ID.
     pub id: Uuid,
-    /// Only a node of this name may use it; empty: any.
+    /// The host name of the only node that may use the invite; empty for any node.
     pub host: String,
-    /// When it was made.
+    /// The creation time.
     pub created: u64,
-    /// When it stops being good.
+    /// The expiry time.
     pub expires: u64,
-    /// What became of it.
+    /// The state of the invite.
     pub state: InviteState,
-    /// Who knocked with it and waits until an administrator lets it in.
+    /// The node that has sent a join request with this invite and awaits an administrator's
+    /// approval.
     pub waiting: Option<WaitingNode>,
-    /// The node that joined with it.
+    /// The node that joined with this invite.
     pub node: Option<u64>,
 }
 
-/// A node that waits until an administrator lets it in (setting `cluster.confirm_joins`).
+/// A node that awaits an administrator's approval to join (setting `cluster.confirm_joins`).
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct WaitingNode {
-    /// Its host name, as it says.
+    /// The host name that the node reports.
     pub host: String,
-    /// The address from which it knocks.
+    /// The address from which the join request came.
     pub from: String,
-    /// What it shows itself, too: compare them.
+    /// The node's fingerprint. Compare it with the one that the node itself displays.
     pub fingerprint: String,
-    /// Since when it waits.
+    /// When the node started waiting.
     pub since: u64,
 }
 
-/// What became of an invite.
+/// The state of an invite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum InviteState {
-    /// It can be used.
+    /// The invite can be used.
     Open,
-    /// A node joined with it.
+    /// A node has joined with the invite.
     Used,
-    /// Its time is over.
+    /// The invite has expired.
     Expired,
-    /// It was revoked.
+    /// The invite was revoked.
     Revoked,
 }
 
 /// A move of a mailbox to another store.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct MoveView {
-    /// Its id.
+    /// The move ID.
     pub id: Uuid,
-    /// Whose mailbox.
+    /// The ID of the mailbox's account.
     pub account: Uuid,
-    /// Its name.
+    /// The account name.
     pub name: String,
-    /// From this store.
+    /// The source store.
     pub from: u64,
-    /// To this store.
+    /// The destination store.
     pub to: u64,
-    /// How far it is.
+    /// The state of the move.
     pub state: MoveState,
     /// Messages copied.
     pub messages_done: u64,
@@ -296,111 +302,117 @@ pub struct MoveView {
     pub bytes_done: u64,
     /// Bytes to copy; 0 while unknown.
     pub bytes: u64,
-    /// When it was asked for.
+    /// When the move was requested.
     pub created: u64,
-    /// When it ended.
+    /// When the move ended.
     pub ended: Option<u64>,
-    /// Why it waits or failed, in words.
+    /// The reason why the move is waiting or has failed.
     pub problem: String,
 }
 
-/// How far a move is.
+/// The state of a mailbox move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MoveState {
-    /// It waits for its turn.
+    /// The move is queued.
     Waiting,
-    /// Messages are being copied; the mailbox is used as always.
+    /// Messages are being copied, and the mailbox remains usable.
     Copying,
-    /// The last changes are carried over.
+    /// The final changes are being copied.
     Switching,
     /// The mailbox is in its new store.
     Done,
-    /// It is being stopped; what was copied is thrown away.
+    /// The move is being cancelled, and the copied data is discarded.
     Cancelling,
-    /// Cancelled; the mailbox is where it was.
+    /// The move was cancelled, and the mailbox is still in its original store.
     Cancelled,
-    /// Given up; the mailbox is where it was.
+    /// The move failed, and the mailbox is still in its original store.
     Failed,
 }
 
-/// Something that changes the cluster. All can be tried with a dry run first.
+/// A command that changes the cluster. Every command supports a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
 pub enum ClusterOrder {
-    /// Removes a node for good. Without `force` refused while it has what no other node has.
+    /// Removes a node permanently. Without `force`, the command is rejected while the node has data
+    /// that no other node has.
     Remove {
-        /// Which.
+        /// The node ID.
         node: u64,
-        /// It is dead: go on although something may be lost. The plan says what.
+        /// Removes a dead node even if data may be lost. The plan lists what is at risk.
         #[serde(default)]
         force: bool,
     },
-    /// The node that is asked hands everything over and leaves.
+    /// Makes the responding node hand over everything and leave.
     Leave,
-    /// Gives an invite; the node that joins with it takes over the stores and votes of the dead node, which is removed.
+    /// Creates an invite for a replacement node, which takes over the stores and votes of the dead
+    /// node. The dead node is removed.
     Replace {
         /// The dead node.
         node: u64,
     },
-    /// Puts a node into another site.
+    /// Assigns a node to another site.
     SetSite {
-        /// Which.
+        /// The node ID.
         node: u64,
         /// The site.
         site: String,
     },
-    /// Replaces the certificate authority: first both are trusted and all nodes get new certificates; with `finish` the
-    /// old one is not trusted any more.
+    /// Rotates the cluster CA. At first both CAs are trusted and all nodes get new certificates.
+    /// With `finish`, the old CA stops being trusted.
     RotateAuthority {
-        /// Whether to end it.
+        /// Whether to complete the rotation.
         #[serde(default)]
         finish: bool,
     },
-    /// Makes the learner of a store that lost its majority the only voter. What only the lost replica had is missing.
+    /// Makes a learner the only voter of a store that has lost its quorum. Data that only the lost
+    /// replica had is lost.
     Promote {
         /// The store.
         store: u64,
         /// The node of the learner.
         node: u64,
     },
-    /// Goes on with what is left when the majority of the directory or of stores is lost for good with these nodes: they are removed,
-    /// this node directs the cluster alone if it must, and stores go on with the best copy that is left. The plan says what may be
-    /// missing then. It has begun when the answer comes, and this node may start anew; see `recovery` of the state.
+    /// Recovers after the directory or some stores have permanently lost their quorum. The lost
+    /// nodes are removed, this node runs the cluster alone if necessary, and each store continues
+    /// from its best remaining replica. The plan lists what may be lost. The recovery has started
+    /// when the response is sent, and this node may restart; see `recovery` in the cluster status.
     Recover {
-        /// The lost nodes. None: only stores go on whose other copies are removed already.
+        /// The lost nodes. If the list is empty, only the stores whose other replicas have already
+        /// been removed are recovered.
         lost: Vec<u64>,
     },
-    /// Moves a mailbox to another store while it is used.
+    /// Moves a mailbox to another store while it stays in use.
     MoveMailbox {
-        /// Whose.
+        /// The ID of the mailbox's account.
         account: Uuid,
         /// The new store.
         store: u64,
     },
-    /// Stops a move; the mailbox stays where it was.
+    /// Cancels a move. The mailbox stays in its original store.
     CancelMove {
-        /// Which.
+        /// The move ID.
         id: Uuid,
     },
-    /// Moves everything away from a node: leadership, replicas, mailboxes of its stores. It stays a member.
+    /// Moves leadership, replicas and the mailboxes of its stores away from a node. The node stays
+    /// a member.
     Drain {
-        /// Which.
+        /// The node ID.
         node: u64,
     },
-    /// Takes a node into use again that was being emptied, or was to leave.
+    /// Returns a draining or leaving node to service.
     Activate {
-        /// Which.
+        /// The node ID.
         node: u64,
     },
     /// Sets how many replicas a store should have.
     SetReplicas {
         /// The store.
         store: u64,
-        /// How many.
+        /// The number of replicas.
         replicas: u32,
     },
-    /// Lets another node lead a store.
+    /// Transfers the leadership of a store to another node.
     Transfer {
         /// The store.
         store: u64,
@@ -410,7 +422,7 @@ pub enum ClusterOrder {
 }
 
 impl fmt::Display for ClusterOrder {
-    /// As it stands in the audit log, after "asks to".
+    /// Formats the command as it appears in the audit log, after "asks to".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Remove { node, force: false } => write!(f, "remove node {node}"),
@@ -442,25 +454,25 @@ impl fmt::Display for ClusterOrder {
     }
 }
 
-/// What an order means.
+/// The plan for a cluster command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterPlan {
-    /// What is done, in order, one sentence each.
+    /// The steps in order, one sentence each.
     pub steps: Vec<String>,
-    /// What the administrator should know before: what may be lost, what stops for how long.
+    /// Warnings about what may be lost, and what will be interrupted for how long.
     pub warnings: Vec<String>,
-    /// Why it is not done; empty when it can be.
+    /// The reasons why the command is rejected; empty if it can be carried out.
     pub refuses: Vec<String>,
 }
 
-/// What came of an order.
+/// The result of a cluster command.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterOutcome {
-    /// What it means.
+    /// The plan.
     #[serde(flatten)]
     pub plan: ClusterPlan,
-    /// Whether it was done or begun; not after a dry run or a refusal.
+    /// Whether the command was completed or started. It is false after a dry run or a rejection.
     pub done: bool,
-    /// The invite that it gives ([`ClusterOrder::Replace`]).
+    /// The invite that a `replace` command creates.
     pub invite: Option<NewInvite>,
 }

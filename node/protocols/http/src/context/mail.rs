@@ -1,4 +1,4 @@
-//! What the pages ask of the node's mail service.
+//! The interface through which the API uses the node's mail service.
 
 use std::future::ready;
 
@@ -8,160 +8,165 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// A DNS record that a domain needs, and what there is.
+/// A DNS record that a domain needs, and its current value.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct DnsRecordView {
-    /// Its whole name.
+    /// The fully qualified name.
     pub name: String,
-    /// Its type, such as `TXT`.
+    /// The record type, such as `TXT`.
     pub kind: String,
-    /// What it should be; empty: whoever has the address knows it.
+    /// The expected value; empty if only the owner of the address knows it.
     pub value: String,
-    /// What there is.
+    /// The values found in DNS.
     pub found: Vec<String>,
     /// `right`, `missing`, `wrong`, or `unknown` where no name server answers.
     pub state: String,
-    /// Mail does not work without it, or others do not believe yours.
+    /// Whether the record is required for mail to work or to be trusted by other servers.
     pub needed: bool,
-    /// What it is for, or what is wrong with it.
+    /// The purpose of the record, or what is wrong with it.
     pub text: String,
 }
 
-/// A rule that held for a message.
+/// A spam rule that matched a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MessageReason {
-    /// Its name.
+    /// The rule name.
     pub name: String,
-    /// What it adds, in tenths of a point.
+    /// The rule's contribution to the spam score, in tenths of a point.
     pub points: i32,
-    /// What it says.
+    /// A description of the rule.
     pub text: String,
 }
 
-/// Something that happened to a message.
+/// A message tracking event.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MessageEvent {
-    /// Host name of the node where it happened.
+    /// The host name of the node on which the event occurred.
     pub node: String,
     /// The message's id in the logs, the same from acceptance to sending.
     pub id: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the event, in milliseconds since the Unix epoch.
     pub at: u64,
-    /// At the door `accepted`, `refused` or `postponed`; by a mailbox's own rules `sorted` or `discarded`; then `delivered`, `sent`, `deferred`
-    /// or `failed`; by an administrator `corrected`.
+    /// The event: `accepted`, `refused` or `postponed` on receipt; `sorted` or `discarded` by a
+    /// mailbox's rules; then `delivered`, `sent`, `deferred` or `failed`; or `corrected` by an
+    /// administrator.
     pub what: String,
-    /// Envelope sender; empty: nobody.
+    /// The envelope sender; empty for the null sender.
     pub from: String,
-    /// Recipients that it is about.
+    /// The recipients to whom the event applies.
     pub to: Vec<String>,
-    /// Where it came from.
+    /// The host from which the message came.
     pub host: String,
-    /// Who had signed on.
+    /// The authenticated user.
     pub user: String,
     /// Subject.
     pub subject: String,
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// The answer, the host that has it, or why not.
+    /// The SMTP reply, the host that accepted the message, or the reason for the failure.
     pub text: String,
-    /// It went into the folder for spam.
+    /// Whether the message was delivered to the Junk folder.
     pub junk: bool,
-    /// Sum of the rules, in tenths of a point.
+    /// The spam score, in tenths of a point.
     pub points: i32,
-    /// Who or what has decided; empty: nobody had to.
+    /// The rule or person that made the decision; empty if no decision was needed.
     pub by: String,
-    /// Why it was refused, put off or set aside, as one word that figures count.
+    /// The reason why the message was rejected, deferred or filed as junk, as a keyword for the
+    /// statistics.
     pub cause: String,
-    /// The address in `From`, if it is proven.
+    /// The address in `From`, if it is authenticated.
     pub author: String,
-    /// Rules that held.
+    /// The spam rules that matched.
     pub because: Vec<MessageReason>,
 }
 
-/// Which messages.
+/// A message tracking query.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MessageSearch {
-    /// An address, a domain behind `@`, or an id; empty: all.
+    /// An address, `@` followed by a domain, or a message id; empty for all messages.
     pub text: String,
-    /// Only those to which this happened.
+    /// Matches only messages with this event.
     pub what: Option<String>,
-    /// Only those that went into the folder for spam.
+    /// Matches only messages that were delivered to the Junk folder.
     pub junk: bool,
-    /// Not before, in milliseconds since the Unix epoch.
+    /// The start of the period, in milliseconds since the Unix epoch.
     pub since: u64,
-    /// Before; 0: now.
+    /// The end of the period (exclusive); 0 means now.
     pub before: u64,
-    /// At most so many.
+    /// The maximum number of messages.
     pub limit: usize,
 }
 
-/// What became of messages, on all nodes.
+/// Message tracking results from all nodes.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct MessageList {
-    /// Those of a message together, newest message first.
+    /// The events, grouped by message, newest message first.
     pub items: Vec<MessageEvent>,
-    /// Host names of nodes that did not say what happened there.
+    /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
 }
 
-/// How much there was of something on a day.
+/// The count of one kind of event on one day.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MailCount {
     /// Days since the Unix epoch.
     pub day: u64,
-    /// What happened, such as `accepted` or `sent`, or `junk`; `refused`, `postponed` and `junk` again by cause, as in `refused:virus`.
+    /// The event, such as `accepted` or `sent`, or `junk`. The events `refused`, `postponed` and
+    /// `junk` are also counted by cause, as in `refused:virus`.
     pub what: String,
-    /// Messages.
+    /// The number of messages.
     pub messages: u64,
-    /// Their bytes.
+    /// The total size of the messages in bytes.
     pub bytes: u64,
 }
 
-/// What other servers report, added up.
+/// Totals from the reports of other servers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MailReport {
-    /// `senders`: who sends in the name of the domain; `encryption`: connections to your servers.
+    /// The subject of the report: `senders` for hosts that send mail in the domain's name, or
+    /// `encryption` for connections to your servers.
     pub about: String,
-    /// Which domain.
+    /// The domain.
     pub domain: String,
-    /// The address that sent, or the kind of failure.
+    /// The sending IP address, or the kind of failure.
     pub source: String,
-    /// How often it was proven, or encrypted.
+    /// The number of authenticated messages or encrypted connections.
     pub right: u64,
-    /// How often not.
+    /// The number of failures.
     pub wrong: u64,
 }
 
-/// A line of the log.
+/// A log line.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct LogLine {
-    /// Host name of its node.
+    /// The host name of the node that wrote the line.
     pub node: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the line, in milliseconds since the Unix epoch.
     pub at: u64,
     /// `error`, `warn`, `info`, `debug` or `trace`.
     pub level: String,
-    /// What it is about, such as `mail` or `security`.
+    /// The category, such as `mail` or `security`.
     pub category: String,
-    /// The line.
+    /// The text of the line.
     pub text: String,
 }
 
-/// Which lines of the logs.
+/// The log lines to return.
 #[derive(Clone, Debug, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(default)]
 pub struct LogSearch {
-    /// Only of this category, such as `mail`, `security`, `warning`, `error`, `config` or `operation`; empty: all.
+    /// Matches only this category, such as `mail`, `security`, `warning`, `error`, `config` or
+    /// `operation`; empty for all categories.
     pub category: String,
-    /// Only lines in which this stands.
+    /// Matches only lines that contain this text.
     pub contains: String,
-    /// At most so many, up to 2,000.
+    /// The maximum number of lines, up to 2,000.
     pub limit: usize,
 }
 
@@ -174,57 +179,61 @@ impl Default for LogSearch {
 /// The logs of all nodes.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct LogLines {
-    /// Newest first.
+    /// The lines, newest first.
     pub items: Vec<LogLine>,
-    /// Host names of nodes that did not answer.
+    /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
 }
 
-/// What came of saying that a message was judged wrongly.
+/// The result of reporting a misclassified message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Correction {
-    /// Why nothing was learnt; empty: it was.
+    /// The reason why the filter was not trained; empty on success.
     pub problem: String,
-    /// The proven address of its author, for the lists of those who are always wanted; empty: there is none, or a list would not have helped.
+    /// The authenticated author address, which can be added to an allow list. It is empty if there
+    /// is none or an allow list would not have helped.
     pub author: String,
-    /// Domains of its recipients, whose lists these are.
+    /// The recipients' domains, whose allow lists apply.
     pub domains: Vec<Uuid>,
 }
 
-/// How a relay host answered.
+/// The result of a test connection to an SMTP server.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct RelayTest {
-    /// What both sides said, without passwords.
+    /// The SMTP transcript, without passwords.
     pub talk: Vec<String>,
-    /// Why it would not take mail; empty: it does.
+    /// The reason why the server would not accept mail; empty on success.
     pub problem: String,
 }
 
-/// What can be asked of the mail service.
+/// The operations of the mail service.
 pub trait MailControl: Send + Sync {
-    /// The records of a domain, asked for now.
+    /// Looks up the DNS records of a domain now.
     fn records(&self, domain: DomainId) -> BoxFuture<Vec<DnsRecordView>>;
-    /// What was missing or wrong when it was looked last, one sentence for each domain.
+    /// Returns the records that were missing or wrong at the last check, as one sentence per
+    /// domain.
     fn missing_records(&self) -> Vec<String>;
-    /// Signs on at a relay host and asks whether it takes mail. Sends none.
+    /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest>;
-    /// Asks a server for the mail that waits there.
+    /// Polls a server with ETRN.
     fn pick_up(&self, pickup: Pickup) -> BoxFuture<RelayTest>;
-    /// What became of messages.
+    /// Searches the message tracking log.
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList>;
-    /// How much there was since that day.
+    /// Returns the daily counts from the day `since` onwards.
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>>;
-    /// What other servers have reported since then, in seconds since the Unix epoch.
+    /// Returns the reports received from other servers since `since`, in seconds since the Unix
+    /// epoch.
     fn reports(&self, since: u64) -> BoxFuture<Vec<MailReport>>;
-    /// Learns that a message is spam, or that it is none. `None`: no node that answers knows it.
+    /// Trains the Bayes filter on a message as spam or ham. Returns `None` if no responding node
+    /// knows the message.
     fn correct(&self, id: String, is_spam: bool) -> BoxFuture<Option<Correction>>;
-    /// The newest lines of all nodes.
+    /// Returns the newest log lines of all nodes.
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines>;
-    /// What of the filter does not work, one sentence each.
+    /// Returns the filter's current problems, one sentence each.
     fn problems(&self) -> Vec<String>;
 }
 
-/// A node without mail, for tests.
+/// A [`MailControl`] without a mail service, for tests.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoMail;
 

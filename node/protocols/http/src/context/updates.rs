@@ -1,4 +1,5 @@
-//! Updates of appliances: handed in by the node, used by API, pages and command line.
+//! The interface to appliance updates. The node implements it, and the API, the web UI and the
+//! command line use it.
 
 use axum::body::Bytes;
 use posthouse_directory::Actor;
@@ -7,123 +8,125 @@ use utoipa::ToSchema;
 
 use super::{ClusterError, ClusterResult};
 
-/// What is known about updates in the cluster.
+/// The update status of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UpdateStatus {
-    /// The node that answers.
+    /// The ID of the responding node.
     pub this_node: u64,
-    /// The update that lies on this node, ready to be given to all.
+    /// The update that is staged on this node for distribution to all nodes.
     pub offered: Option<OfferedUpdate>,
     /// All nodes.
     pub nodes: Vec<NodeUpdate>,
-    /// The last round through the nodes, from whichever node it is led.
+    /// The last rolling update, whichever node coordinated it.
     pub round: Option<UpdateRound>,
 }
 
 /// An update that was uploaded or fetched.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OfferedUpdate {
-    /// Its version; empty until all of it is here and its signature was found good.
+    /// The version; empty until the update is complete and its signature has been verified.
     pub version: String,
-    /// Bytes that are here.
+    /// The number of bytes received.
     pub received: u64,
-    /// Its size; missing where the server does not say.
+    /// The total size; null if the web server did not report it.
     pub size: Option<u64>,
-    /// Why it cannot be used; empty: it can.
+    /// The reason why the update is unusable; empty if it is usable.
     pub problem: String,
 }
 
 /// Releases of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeUpdate {
-    /// Its number.
+    /// The node ID.
     pub node: u64,
-    /// Its host name.
+    /// The node's host name.
     pub host: String,
-    /// Whether it is an appliance, which updates itself.
+    /// Whether the node is an appliance, which updates itself.
     pub appliance: bool,
-    /// The release or program that runs; empty if it does not answer.
+    /// The running release or server version; empty if the node is not responding.
     pub running: String,
-    /// Whether that one is on trial.
+    /// Whether the running release is still on trial.
     pub on_trial: bool,
-    /// One that is tried at the next start; empty: none.
+    /// The release that will be tried at the next start; empty if there is none.
     pub written: String,
-    /// The others, with their states in words.
+    /// The other installed releases, with their states.
     pub installed: Vec<InstalledRelease>,
-    /// How its last update came out, in words; empty: there was none.
+    /// The result of the node's last update; empty if there was none.
     pub last: String,
-    /// What it does at the moment, or why that did not work; empty: nothing.
+    /// The node's current update activity, or the reason why it failed; empty if the node is idle.
     pub work: String,
-    /// How it is updated if it is no appliance, or why it says nothing.
+    /// How to update the node if it is not an appliance, or why it reports nothing.
     pub note: String,
 }
 
 /// A release on a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct InstalledRelease {
-    /// Its version.
+    /// The version of the release.
     pub version: String,
-    /// What became of it, in words.
+    /// A description of the release's state.
     pub state: String,
 }
 
-/// One node after the other is updated; the first failure stops it.
+/// A rolling update. Nodes are updated one at a time, and the first failure stops it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UpdateRound {
     /// The version.
     pub version: String,
-    /// The node that leads it, and is updated last.
+    /// The coordinating node, which is updated last.
     pub leader: u64,
-    /// Nodes that run it and have kept it.
+    /// The nodes that run the new release and have confirmed it.
     pub done: Vec<u64>,
-    /// Nodes that are still to come; the first is being updated.
+    /// The remaining nodes. The first one is being updated.
     pub waiting: Vec<u64>,
-    /// How far it is.
+    /// The state of the rolling update.
     pub state: RoundState,
-    /// What happens at the moment, or why it was stopped.
+    /// The current activity, or the reason why the rolling update was stopped.
     pub note: String,
 }
 
-/// How far a round is.
+/// The state of a rolling update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RoundState {
-    /// It goes on.
+    /// The rolling update is in progress.
     #[default]
     Running,
-    /// All nodes have kept the release.
+    /// All nodes have confirmed the release.
     Done,
-    /// It was stopped; the nodes that are left run what they ran.
+    /// The rolling update was stopped. The remaining nodes still run their previous release.
     Stopped,
 }
 
-/// Updates as administrators see and steer them.
+/// Inspects and controls appliance updates.
 pub trait UpdateControl: Send + Sync {
-    /// The whole state. Asks the other nodes and waits at most ten seconds for each.
+    /// Returns the full status. It queries the other nodes and waits at most ten seconds for each.
     fn status(&self) -> ClusterResult<UpdateStatus>;
 
-    /// Takes a part of an update of `size` bytes in all. Parts come in their order; one at 0 begins anew.
+    /// Stores a chunk of an update whose total size is `size` bytes. Chunks must arrive in order,
+    /// and offset 0 restarts the upload.
     fn put_part(&self, offset: u64, size: u64, part: Bytes) -> ClusterResult<OfferedUpdate>;
 
-    /// Begins to fetch an update from a web server.
+    /// Starts downloading an update from a web server.
     fn fetch(&self, url: String) -> ClusterResult<()>;
 
-    /// Begins to update nodes with what is offered, one after the other. Empty: all appliances.
+    /// Starts a rolling update of `nodes` with the staged release. An empty list means all
+    /// appliances.
     fn begin(&self, actor: Actor, nodes: Vec<u64>) -> ClusterResult<UpdateRound>;
 
-    /// Stops the round that this node leads. A node that is being updated ends that.
+    /// Stops the rolling update that this node coordinates. A node that is being updated finishes.
     fn stop(&self) -> ClusterResult<()>;
 
-    /// Lets this machine start its other release, now. Returns its version.
+    /// Makes this machine start its other release now, and returns that release's version.
     fn revert(&self) -> ClusterResult<String>;
 }
 
-/// A node that is no appliance, alone, for tests.
+/// An [`UpdateControl`] for a single node that is not an appliance, for tests.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoUpdates;
 
 impl NoUpdates {
-    /// How a node is updated that is no appliance.
+    /// The instructions for updating a node that is not an appliance.
     pub const BY_HAND: &str = "this node runs on a system of its own: install the new program there as the old one was, and restart the service `posthouse`";
 }
 

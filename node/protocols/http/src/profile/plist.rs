@@ -1,4 +1,4 @@
-//! Property lists in XML, as Apple's devices read them.
+//! Writes XML property lists for Apple devices.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
@@ -6,7 +6,8 @@ const BEGIN: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <!DOCTYPE plist PUBLIC \"-//Apple//DTD PLIST 1.0//EN\" \"http://www.apple.com/DTDs/PropertyList-1.0.dtd\">\n\
     <plist version=\"1.0\">\n";
 
-/// A dictionary, its entries written already. Keys come from the program, values from anybody.
+/// A dictionary whose entries are already serialised. Keys are trusted constants, while values can
+/// be arbitrary text.
 #[derive(Default)]
 pub(crate) struct Dict(String);
 
@@ -32,7 +33,7 @@ impl Dict {
         self.entry(key, &format!("<array>\n{members}</array>"))
     }
 
-    /// A whole document.
+    /// Returns a complete document with this dictionary as its root.
     pub(crate) fn document(self) -> String {
         format!("{BEGIN}{}</plist>\n", self.element())
     }
@@ -47,7 +48,8 @@ impl Dict {
     }
 }
 
-/// Without what XML cannot say: one such character in a name would spoil the whole document.
+/// Escapes text and drops the characters that XML cannot represent, because one of them would
+/// invalidate the whole document.
 fn escaped(text: &str) -> String {
     let sayable = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
     let text: String = text.chars().filter(sayable).collect();

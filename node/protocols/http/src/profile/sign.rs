@@ -1,5 +1,5 @@
-//! Signs configuration profiles with the server's certificate, so that devices show who they come from: CMS SignedData
-//! (RFC 5652), with the profile inside.
+//! Signs configuration profiles with the server's certificate, so that devices show their origin.
+//! The output is CMS SignedData (RFC 5652) with the profile encapsulated.
 
 use posthouse_auth::der_element as element;
 use ring::digest::{Algorithm, SHA256, SHA384, digest};
@@ -7,28 +7,29 @@ use rustls::{SignatureScheme, sign::CertifiedKey};
 use time::{UtcDateTime, macros::format_description};
 use x509_parser::parse_x509_certificate;
 
-/// Why nothing was signed. The profile can be handed out without a signature: devices then say so.
+/// The reason why signing failed. The profile can still be served unsigned, and devices then mark
+/// it as such.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SignError {
-    /// The key did not sign, or a certificate is damaged.
+    /// Signing with the key failed, or a certificate is malformed.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(String),
-    /// Ed25519, for one: devices may not know such signatures.
+    /// The key type is one that devices may not support, such as Ed25519.
     #[error("only RSA and ECDSA keys sign profiles")]
     Kind,
 }
 
-/// How a kind of key signs here.
+/// The algorithms that are used with one key type.
 struct Method {
     scheme: SignatureScheme,
     hash: &'static Algorithm,
-    /// The hash, as it is named in the message.
+    /// The DER-encoded identifier of the digest algorithm.
     hash_name: &'static [u8],
-    /// The signature, as it is named in the message.
+    /// The DER-encoded identifier of the signature algorithm.
     name: &'static [u8],
 }
 
-// ring signs with P-384 only what was hashed with SHA-384, and one message has one hash
+// ring signs with P-384 only over SHA-384, and a message uses a single digest algorithm.
 const METHODS: [Method; 3] = [
     Method {
         scheme: SignatureScheme::RSA_PKCS1_SHA256,
@@ -50,14 +51,14 @@ const METHODS: [Method; 3] = [
     },
 ];
 
-// names of algorithms, with their parameters if there have to be some (RFC 5754, RFC 3370)
+// Algorithm identifiers, with parameters where they are required (RFC 5754, RFC 3370).
 const SHA_256: &[u8] = b"\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x01";
 const SHA_384: &[u8] = b"\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02";
 const RSA_ENCRYPTION: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 const ECDSA_WITH_SHA_256: &[u8] = b"\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x02";
 const ECDSA_WITH_SHA_384: &[u8] = b"\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x03";
 
-// names of contents and of signed attributes (RFC 5652)
+// The OIDs of content types and signed attributes (RFC 5652).
 const DATA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
 const SIGNED_DATA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02";
 const CONTENT_TYPE: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x09\x03";
@@ -74,15 +75,15 @@ const SET: u8 = 0x31;
 /// `[0]`, constructed.
 const CONTEXT_0: u8 = 0xa0;
 
-/// The content with a signature around it, in DER. `key`: with its certificate, then those that lead to an authority. `at`: when it is
-/// signed.
+/// Returns `content` wrapped in a DER-encoded signature. `key` includes its certificate chain, leaf
+/// first, and `at` is the signing time.
 pub(crate) fn sign(
     content: &[u8],
     key: &CertifiedKey,
     at: UtcDateTime,
 ) -> Result<Vec<u8>, SignError> {
     let unusable = |error: rustls::Error| SignError::Unusable(error.to_string());
-    // one damaged certificate would spoil the whole message
+    // Parse every certificate, because a malformed one would invalidate the whole message.
     let names = key.cert.iter().map(|one| named(one)).collect::<Result<Vec<_>, _>>()?;
     let name = names.first().ok_or_else(|| SignError::Unusable("there is none".to_owned()))?;
     let (method, signer) = METHODS
@@ -95,7 +96,8 @@ pub(crate) fn sign(
         attribute(SIGNING_TIME, &time(at)),
         attribute(MESSAGE_DIGEST, &element(OCTET_STRING, digest(method.hash, content).as_ref())),
     ]);
-    // signed as a set, though the message calls them something else (§5.4)
+    // The attributes are signed with the SET tag, although the message encodes them with an
+    // implicit tag (§5.4).
     let signature = signer.sign(&element(SET, &attributes)).map_err(unusable)?;
     let hash = element(SEQUENCE, method.hash_name);
     let signer = [
@@ -118,7 +120,7 @@ pub(crate) fn sign(
     Ok(element(SEQUENCE, &[SIGNED_DATA, &signed].concat()))
 }
 
-/// Issuer and number of a certificate: what it is called in the message.
+/// Encodes the `IssuerAndSerialNumber` that identifies a certificate in the message.
 fn named(certificate: &[u8]) -> Result<Vec<u8>, SignError> {
     match parse_x509_certificate(certificate) {
         Ok(([], read)) => {
@@ -134,7 +136,7 @@ fn attribute(name: &[u8], value: &[u8]) -> Vec<u8> {
     element(SEQUENCE, &[name, &element(SET, value)].concat())
 }
 
-/// Times until 2049 have two digits of the year (§11.3).
+/// Encodes a time. Years up to 2049 use the two-digit UTCTime form (§11.3).
 fn time(at: UtcDateTime) -> Vec<u8> {
     let short = format_description!("[year repr:last_two][month][day][hour][minute][second]Z");
     let long = format_description!("[year][month][day][hour][minute][second]Z");
@@ -145,7 +147,7 @@ fn time(at: UtcDateTime) -> Vec<u8> {
     element(tag, text.unwrap_or_default().as_bytes())
 }
 
-/// What is in a set, in the order that DER wants.
+/// Concatenates the members of a set in the order that DER requires.
 fn set(members: impl IntoIterator<Item = Vec<u8>>) -> Vec<u8> {
     let mut members: Vec<_> = members.into_iter().collect();
     members.sort();
@@ -188,7 +190,7 @@ mod tests {
         params
     }
 
-    /// A server's certificate with the one above it, and the authority above both.
+    /// Returns a server certificate followed by its intermediate certificate, and the root CA.
     fn certified(key: &KeyPair) -> (String, String) {
         let (top, between) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
         let root = authority("Root").self_signed(&top).unwrap().pem();
@@ -200,7 +202,7 @@ mod tests {
         (params.signed_by(key, &between).unwrap().pem() + &above, root)
     }
 
-    /// ring makes none.
+    /// Generates an RSA key with OpenSSL, because ring cannot.
     fn rsa(folder: &Path) -> KeyPair {
         let made = openssl(folder, "genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048");
         KeyPair::from_pem(&String::from_utf8(made.stdout).unwrap()).unwrap()

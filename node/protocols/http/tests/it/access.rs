@@ -1,4 +1,4 @@
-//! Who may do what: a matrix over all operations, made from the table.
+//! Tests access control for every operation in the operation table.
 
 use axum::http::StatusCode;
 use posthouse_directory::Rights;
@@ -14,7 +14,7 @@ fn path(operation: &Operation) -> String {
     format!("{API_PREFIX}{}", path.replace("{id}", NOBODY).replace("{name}", "no.such.setting"))
 }
 
-/// A browser with a session of its own.
+/// Returns a client with a new session for `name`.
 async fn session(node: &TestNode, name: &str) -> Client {
     let address = "192.0.2.7".parse().unwrap();
     let origin = posthouse_auth::Origin::new(posthouse_auth::Service::Http, address)
@@ -88,7 +88,7 @@ async fn every_operation_asks_for_the_right_that_the_table_names() {
         let mut client = session(&node, name).await;
         for operation in OPERATIONS {
             let mut answer = client.send(operation.method, &path(operation), None).await;
-            // the operation before has signed off
+            // The previous operation logged out.
             if answer.status == StatusCode::UNAUTHORIZED {
                 client = session(&node, name).await;
                 answer = client.send(operation.method, &path(operation), None).await;
@@ -135,7 +135,7 @@ async fn unknown_operations_and_strange_paths_reach_nothing() {
     let mut client = node.signed_on("admin").await;
     for (method, path, status) in [
         ("GET", "/api/v1/no-such-thing", 404),
-        ("GET", "/api/v2/users", 200), // a page, not the API
+        ("GET", "/api/v2/users", 200), // This path is served by the web UI, not the API.
         ("PATCH", "/api/v1/users", 405),
         ("TRACE", "/api/v1/users", 405),
         ("GET", "/api/v1/users/not-an-id", 400),

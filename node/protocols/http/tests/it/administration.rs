@@ -1,4 +1,4 @@
-//! What administrators do, over a real directory and a real store.
+//! Tests administration through the API, with a real directory and a real store.
 
 use axum::http::StatusCode;
 use posthouse_directory::{AccountId, Change, Person, Rights};
@@ -201,7 +201,7 @@ async fn members_come_and_go_without_touching_the_others() {
         let group = expect(admin.send("POST", &members, Some(body)).await, 200);
         assert_eq!(group["member_count"], left);
     }
-    // whoever had the group open in the meantime is told, and undoes nothing
+    // An update based on a stale copy of the group is rejected and undoes nothing.
     let mut stale = json!({"name": "team", "members": [ids[0]], "changed": group["changed"]});
     let problem = expect(admin.send("PUT", &path, Some(stale.clone())).await, 409);
     assert_eq!(problem["code"], "changed_meanwhile");
@@ -432,7 +432,7 @@ async fn a_group_stays_while_an_access_rule_names_it() {
     assert!(refused.to_string().contains("at work"), "{refused}");
     let gone = "for a group that is gone";
     assert!(!client.get("/api/v1/status").await.text().contains(gone));
-    // as an older program could do it
+    // An older version could remove the group despite the rule.
     let id = group["id"].as_str().unwrap().parse().unwrap();
     node.change(Change::RemoveAccount(AccountId(id))).await;
     assert!(client.get("/api/v1/status").await.text().contains(gone));
@@ -474,7 +474,7 @@ async fn the_last_sign_on_is_shown_and_who_is_new_is_not_idle() {
         node.user(name, Rights::None, node.domain).await;
     }
     node.signed_on("anna").await;
-    // written behind the sign-on
+    // The last login is recorded asynchronously.
     let anna = loop {
         let found = expect(admin.get("/api/v1/users?search=anna").await, 200)["items"][0].clone();
         if !found["last_sign_on"].is_null() {
@@ -483,7 +483,7 @@ async fn the_last_sign_on_is_shown_and_who_is_new_is_not_idle() {
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     };
     assert_eq!(anna["last_service"], "http");
-    // nobody is here for so long; and nobody has signed on since this moment
+    // No account is 90 days old, and no user has logged in since the current instant.
     for (days, total) in [(90, 0), (0, 3)] {
         let idle = expect(admin.get(&format!("/api/v1/users?idle_days={days}")).await, 200);
         assert_eq!(idle["total"], total, "{days}");
@@ -566,7 +566,8 @@ async fn a_removed_users_mailbox_goes_only_to_somebody_who_can_take_it() {
     let shown = expect(admin.get(&user).await, 200);
     assert_eq!(shown["enabled"], false);
     assert_eq!(shown["successor"]["folder"], "Deleted mailbox - anna@example.test");
-    // until all is there, the account stays as it is, and so does whoever gets the mailbox
+    // Until the transfer completes, the account cannot be enabled, and neither it nor the target
+    // can be removed.
     let enable = json!({"enabled": true});
     expect(admin.send("PUT", &format!("{user}/state"), Some(enable)).await, 409);
     for who in [anna, ben] {
@@ -659,7 +660,7 @@ async fn a_quota_of_0_is_unlimited_however_it_is_given() {
                 Response::Quota { quota, .. } if (quota.bytes, quota.items) == (None, None)),
                 "{way}"
             );
-            // what is read can be written back
+            // A response can be written back unchanged.
             let again = expect(admin.send("PUT", &path, Some(user.clone())).await, 200);
             assert_eq!(again["quota_bytes"], shown, "{way}");
         }
@@ -677,7 +678,7 @@ async fn members_may_send_as_a_group_until_somebody_says_otherwise() {
     team["members_may_send_as"] = json!(true);
     let mut team = expect(admin.send("PUT", &path, Some(team)).await, 200);
     assert_eq!(team["members_may_send_as"], true);
-    // a program that does not know the field
+    // Simulate a client that does not know the field.
     team.as_object_mut().unwrap().remove("members_may_send_as");
     team["members"] = json!([]);
     let team = expect(admin.send("PUT", &path, Some(team)).await, 200);
@@ -705,7 +706,8 @@ async fn a_group_says_who_may_write_to_it() {
     let id = AccountId(team["id"].as_str().unwrap().parse().unwrap());
     for (given, shown, decided) in [
         (json!("inside"), "inside", true),
-        // a program that does not know the field, and one that writes back what it has read
+        // Simulate a client that does not know the field, and one that writes back what it has
+        // read.
         (Value::Null, "inside", true),
         (json!("members"), "members", true),
         (json!("anyone"), "anyone", true),

@@ -1,4 +1,4 @@
-//! Calendars and address books of users: sharing, import, export.
+//! Tests sharing, import and export of calendars and address books.
 
 use posthouse_directory::{Change, Rights};
 use serde_json::{Value, json};
@@ -16,7 +16,7 @@ async fn get(client: &mut Client, path: &str) -> Answer {
     client.send("GET", &format!("/api/v1/{path}"), None).await
 }
 
-/// Path of the caller's folder of a kind.
+/// Returns the API path of the caller's folder of the given kind.
 async fn own(client: &mut Client, kind: &str) -> String {
     let all = send(client, "GET", "session/calendars", Value::Null, 200).await;
     let one = all["items"].as_array().unwrap().iter().find(|one| one["kind"] == kind).unwrap();
@@ -81,7 +81,8 @@ async fn a_calendar_is_made_named_shared_and_removed() {
     );
     let end = format!("/shared-{}/", made["id"].as_str().unwrap());
     assert!(other["address"].as_str().unwrap().ends_with(&end), "{other}");
-    // what is shared is not hers: it is neither renamed nor given away by these operations
+    // The folder is only shared with Berta, so she cannot rename it or share it on through these
+    // operations.
     send(&mut berta, "PUT", &path, json!({"name": "Mine"}), 404).await;
 
     let who = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;

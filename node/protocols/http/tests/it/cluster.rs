@@ -1,4 +1,4 @@
-//! What the API makes of the cluster that the node hands in.
+//! Tests the cluster endpoints against a fake cluster.
 
 use posthouse_directory::Rights;
 use posthouse_http::{ClusterOrder, ClusterPlan};

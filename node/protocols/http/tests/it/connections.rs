@@ -1,4 +1,4 @@
-//! Connections: limits, and a clean stop. In clear, as the listener that redirects uses it.
+//! Tests connection limits and graceful shutdown, without TLS as on the redirect listener.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
@@ -110,7 +110,8 @@ async fn heads_and_bodies_are_bounded() {
 async fn one_address_gets_only_so_many_connections() {
     let server = start(echo(), 2).await;
     let _held = [server.connect().await, server.connect().await];
-    // Connections are taken in order, so the third is refused once the two before are counted.
+    // Connections are accepted in order, so the first two have been counted when the third is
+    // rejected.
     let answer = server.ask(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await;
     assert_eq!(answer, "");
 }

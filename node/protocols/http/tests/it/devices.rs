@@ -1,4 +1,4 @@
-//! Profiles that set up devices.
+//! Tests the Apple configuration profile.
 
 use posthouse_directory::Rights;
 
@@ -12,7 +12,8 @@ async fn a_user_gets_a_signed_profile_with_the_own_address() {
     let answer = node.signed_on("anna").await.send("GET", path, None).await;
     assert_eq!(answer.status.as_u16(), 200, "{}", answer.text());
     assert_eq!(answer.header("content-type"), "application/x-apple-aspen-config");
-    // a signed message is a sequence of more than 255 bytes; the text of the profile is in it
+    // A signed message is a DER sequence of more than 255 bytes that contains the text of the
+    // profile.
     assert!(answer.body.starts_with(b"\x30\x82"), "{}", answer.text());
     for part in [
         "<string>anna@example.test</string>",

@@ -1,4 +1,4 @@
-//! Administrators of one domain neither see nor touch what is not theirs.
+//! Tests that domain administrators can neither see nor change anything outside their domain.
 
 use axum::http::StatusCode;
 use posthouse_cluster::Timestamp;
@@ -107,7 +107,8 @@ async fn they_cannot_rise_above_themselves() {
     let inner = id(&mut clerk, "groups", json!({"name": "inner", "members": [me]})).await;
     let outer = json!({"name": "outer", "members": [inner], "rights": "full"});
 
-    // Before the outer group gives rights, the inner one is an ordinary group of the own domain.
+    // Until the outer group confers rights, the inner one is an ordinary group of the
+    // administrator's domain.
     let path = format!("/api/v1/groups/{inner}");
     let answer = clerk.send("PUT", &path, Some(json!({"name": "inner", "members": []}))).await;
     assert_eq!(answer.status, StatusCode::OK, "{}", answer.text());
@@ -259,7 +260,7 @@ async fn service_accounts_that_open_all_mailboxes_are_above_them() {
         let answer = full.send("DELETE", &format!("/api/v1/proxies/{granted}"), None).await;
         assert_eq!(answer.status, StatusCode::NO_CONTENT, "{}", answer.text());
     }
-    // Without the right they are accounts of the own domain like others.
+    // Without the proxy grant, these are ordinary accounts of the administrator's domain.
     for (what, method, path, body) in attempts("late") {
         let answer = clerk.send(method, &path, body).await;
         assert!(answer.status.is_success(), "{what}: {}", answer.text());
@@ -428,7 +429,7 @@ async fn nothing_of_theirs_leads_strangers_to_a_closed_list_of_others() {
     for senders in ["anyone", "inside"] {
         staff["senders"] = json!(senders);
         assert_eq!(full.send("PUT", &list, Some(staff.clone())).await.status, StatusCode::OK);
-        // what was there when the list was closed may be written back
+        // A forward that existed before the list was restricted can be written back.
         let answer = clerk.send("PUT", &mail, forward()).await;
         assert_eq!(answer.status, StatusCode::OK, "{senders}: {}", answer.text());
     }

@@ -1,4 +1,4 @@
-//! What administrators name once, mail that waits at another server, and scripts for everybody.
+//! Tests network groups, time ranges, ETRN polling, and global and domain Sieve scripts.
 
 use posthouse_directory::Rights;
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ async fn a_server_is_asked_for_mail_in_named_times() {
     assert!(!made.to_string().contains("secret"), "{made}");
     send(&mut admin, "DELETE", "times/office", Value::Null, 422).await;
     let path = format!("pickups/{}", made["id"].as_str().unwrap());
-    // the password stays as long as host and name do
+    // The stored password is kept as long as the host and user name are unchanged.
     let same = json!({"server": {"host": "mail.far.test", "user": "company"}, "domains": ["example.test"]});
     send(&mut admin, "PUT", &path, same, 200).await;
     let other = json!({"server": {"host": "mail.other.test", "user": "company"}, "domains": ["example.test"]});

@@ -1,4 +1,4 @@
-//! Signing on and off over HTTP, and the headers of every answer.
+//! Tests login and logout over HTTP, user imports and the security headers of every response.
 
 use axum::{
     body::Body,
@@ -83,7 +83,8 @@ async fn who_must_change_the_password_does_it_while_signing_on() {
     assert!(own["changed"].as_u64().is_some(), "{own}");
     assert_eq!(admin.get(&path).await.json()["must_change_password"], false);
 
-    // an administrator asks for another one, or gives one that is for the first sign-on only
+    // An administrator can require a password change, or set a password that is valid only for the
+    // first login.
     let ask = format!("{path}/must-change-password");
     let asked = admin.send("PUT", &ask, Some(json!({"must_change": true}))).await;
     assert_eq!(asked.status, StatusCode::NO_CONTENT);
@@ -235,7 +236,7 @@ async fn negotiate_is_not_offered_without_a_keytab() {
     assert_eq!(answer.header("www-authenticate"), "");
 }
 
-/// NTLM signs a connection on; one of HTTP/2 is shared by requests.
+/// NTLM authenticates a connection, but an HTTP/2 connection is shared between requests.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ntlm_by_itself_and_within_negotiate_is_refused_over_http_2() {
     let node = TestNode::start().await;
@@ -284,7 +285,8 @@ async fn administrators_signing_on_are_in_the_audit_log_and_others_are_not() {
     node.signed_on("anna").await;
     let mut admin = node.signed_on("admin").await;
     let audit = admin.get("/api/v1/audit?limit=100").await.json();
-    // what is kept about a proven password is written beside the sign-on, and may come before or after it
+    // Data about a verified password is written concurrently with the login, so its entry may come
+    // before or after.
     let entries = audit.as_array().unwrap().iter();
     let signed_on: Vec<_> =
         entries.filter(|entry| entry["text"].as_str().unwrap().contains("signed on")).collect();
@@ -397,7 +399,7 @@ async fn a_request_can_bring_its_own_name_and_password_and_no_session_comes_of_i
         assert!(client.cookie.is_none(), "{what}: a session");
         assert_eq!(answer.header("www-authenticate"), "", "{what}: browsers would ask");
     }
-    // the page takes no application password, whatever it is for
+    // The sign-in form accepts no app password, whatever its services are.
     let body = json!({"name": "admin", "password": made[0]});
     let answer = node.client().send("POST", "/api/v1/session", Some(body)).await;
     assert_eq!(answer.status, StatusCode::UNAUTHORIZED);

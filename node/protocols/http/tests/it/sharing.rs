@@ -1,4 +1,5 @@
-//! Folders of mail, deputies, shared mailboxes, public folders, rooms' terms and published calendars.
+//! Tests mail folder sharing, delegates, shared mailboxes, public folders, booking policies and
+//! published calendars.
 
 use posthouse_directory::{Access, AccountId, Rights, Share};
 use serde_json::{Value, json};

@@ -1,5 +1,6 @@
-//! A node of temporary folders behind the router. Shared by the tests and by `examples/serve.rs`.
-#![allow(dead_code, unreachable_pub, missing_docs, clippy::unwrap_used)] // for tests only
+//! A test node in temporary directories, behind the router. The tests and `examples/serve.rs` share
+//! it.
+#![allow(dead_code, unreachable_pub, missing_docs, clippy::unwrap_used)] // This module is only for tests.
 
 pub mod cluster;
 pub mod three_nodes;
@@ -31,7 +32,7 @@ use tower::ServiceExt;
 
 pub const PASSWORD: &str = "correct horse 7 battery";
 
-/// A directory that answers without a network, and remembers what passwords it was given.
+/// A fake external directory that records the passwords that it is given.
 #[derive(Default)]
 pub struct FakeSources {
     pub passwords: Mutex<Vec<String>>,
@@ -169,7 +170,7 @@ impl TestNode {
         Self { node, context, sources, cluster, domain, token, router, _folder: None }
     }
 
-    /// Makes a user with a password and these rights, in the first domain or another.
+    /// Creates a user in `domain` with the test password and the given rights.
     pub async fn user(&self, name: &str, rights: Rights, domain: DomainId) -> AccountId {
         let id = AccountId(fresh_id());
         let verifier = self.context.auth.hash_password(PASSWORD).await;
@@ -228,7 +229,7 @@ impl TestNode {
         }
     }
 
-    /// A browser in which `name` is signed on.
+    /// Returns a client that is logged in as `name`.
     pub async fn signed_on(&self, name: &str) -> Client {
         let mut client = self.client();
         let body = serde_json::json!({"name": name, "password": PASSWORD});
@@ -237,7 +238,7 @@ impl TestNode {
         client
     }
 
-    /// The command line of this machine.
+    /// Returns a client that authenticates as the local command line.
     pub fn command_line(&self) -> Client {
         Client {
             bearer: Some(self.token.clone()),
@@ -306,7 +307,7 @@ impl Client {
         self.send_with(method, path, body, &[("x-posthouse-request", "1")]).await
     }
 
-    /// With a body that is not JSON.
+    /// Sends a request with a binary body.
     pub async fn send_file(&mut self, method: &str, path: &str, file: &[u8]) -> Answer {
         let file = Some(("application/octet-stream", Body::from(file.to_vec())));
         self.send_body(method, path, file, &[("x-posthouse-request", "1")]).await

@@ -1,4 +1,4 @@
-//! Which pages are where, what they begin with, each domain's appearance, and who is let through to JMAP.
+//! Tests web UI routing, the bootstrap data, per-domain appearance and JMAP authentication.
 
 use std::{io::Read, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::support::{Answer, Client, PASSWORD, TestNode};
 
 const SVG: &[u8] = b"<svg xmlns=\"http://www.w3.org/2000/svg\"><script>alert(1)</script></svg>";
 
-/// A node whose JMAP says who asks.
+/// Starts a node with a stub JMAP router that returns the authenticated user's name.
 async fn node() -> TestNode {
     let mut node = TestNode::start().await;
     let who = async |identity: Option<Extension<Identity>>| {
@@ -46,7 +46,7 @@ async fn start_at(client: &mut Client, host: &str) -> Value {
     client.send_with("GET", "/api/v1/start", None, &[("host", host)]).await.json()
 }
 
-/// The scripts that a page loads.
+/// Returns the URLs of the scripts that a page loads.
 fn scripts(page: &Answer) -> Vec<String> {
     assert_eq!(page.status, StatusCode::OK);
     let text = page.text();
@@ -227,7 +227,7 @@ async fn a32_other_sites_do_nothing_over_jmap() {
         assert_eq!(answer.header("x-frame-options"), "DENY");
         assert!(answer.header("content-security-policy").contains("frame-ancestors 'none'"));
     }
-    // a cookie that was there before a sign-on is worth nothing after it
+    // A login invalidates the cookie that the client had before.
     let mut before = anna.clone();
     for (public, kept) in [(json!(null), ""), (json!(false), "; Max-Age=43200"), (json!(true), "")]
     {

@@ -1,4 +1,4 @@
-//! Access control lists (RFC 4314): the commands, and rights as letters.
+//! Parses the ACL commands (RFC 4314) and maps rights strings to access levels.
 
 use posthouse_directory::Access;
 
@@ -7,38 +7,37 @@ use super::{
     cursor::{Cursor, Result, bad},
 };
 
-/// Rights are tied (§2.1.1): each level is these letters and those of the levels before it.
+/// Rights are tied (RFC 4314 §2.1.1): each access level consists of its own letters and those of
+/// all lower levels.
 const LEVELS: [(Access, &str); 3] =
     [(Access::Read, "lr"), (Access::Write, "swite"), (Access::Own, "kxa")];
-/// Letters of RFC 2086, and what each stands for.
+/// The obsolete rights of RFC 2086 and the rights that each one expands to.
 const VIRTUAL: [(char, &str); 2] = [('c', "kx"), ('d', "te")];
-/// Known, and never granted: mail reaches folders by rules.
+/// The post right is recognised but never granted, because mail is delivered to folders by rules.
 const POST: char = 'p';
 
-/// What is asked of a mailbox's list.
+/// An operation on the ACL of a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Acl {
-    /// GETACL.
     Get,
-    /// MYRIGHTS.
     Mine,
-    /// LISTRIGHTS of an identifier.
+    /// LISTRIGHTS for an identifier.
     List(String),
-    /// SETACL of an identifier; DELETEACL sets no rights.
+    /// SETACL for an identifier. DELETEACL is represented as SETACL with empty rights.
     Set(String, Rights),
 }
 
-/// Rights as SETACL gives them.
+/// The rights argument of SETACL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rights {
-    /// `+`, `-` or none.
+    /// The `+` or `-` prefix, if any.
     sign: Option<char>,
-    /// Without the virtual ones.
+    /// The rights, with virtual rights expanded.
     letters: String,
 }
 
 impl Rights {
-    /// The groups that can be granted, for LISTRIGHTS.
+    /// The groups of tied rights that LISTRIGHTS reports as grantable.
     pub const TIED: &str = "lr swited kxca";
 
     fn parse(text: &str) -> Result<Self> {
@@ -56,12 +55,13 @@ impl Rights {
         Ok(Self { sign, letters })
     }
 
-    /// Whether somebody is meant to gain something.
+    /// Returns whether the command is intended to grant at least one right.
     pub fn grants(&self) -> bool {
         self.sign != Some('-') && !self.letters.is_empty()
     }
 
-    /// What somebody may do afterwards. A level needs all of its letters (§2).
+    /// Returns the access level that results from applying these rights to `before`. A level
+    /// requires all of its letters (RFC 4314 §2).
     pub fn applied(&self, before: Option<Access>) -> Option<Access> {
         let had = letters(before);
         let has = |letter: char| match self.sign {
@@ -74,7 +74,7 @@ impl Rights {
     }
 }
 
-/// Rights as they are told.
+/// Returns the rights string that responses report for an access level.
 pub fn letters(access: Option<Access>) -> &'static str {
     match access {
         None | Some(Access::Busy) => "",

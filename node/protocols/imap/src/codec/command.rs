@@ -1,4 +1,4 @@
-//! Commands as types. Names are those of RFC 9051 §9 and the RFCs of the extensions.
+//! Types for parsed commands. The names follow RFC 9051 §9 and the RFCs of the extensions.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -6,24 +6,22 @@ use posthouse_store::{FlagChange, FolderUse, SortKey, Threading};
 
 use super::SequenceSet;
 
-/// A command with its tag.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tagged {
-    /// The tag.
     pub tag: String,
-    /// The command.
     pub command: Command,
 }
 
-/// A client command. Mailbox names are as sent: modified UTF-7 or UTF-8.
+/// A client command. Mailbox names are not yet decoded: they are in modified UTF-7 or UTF-8, as
+/// sent.
 #[derive(Clone, PartialEq)]
-#[allow(missing_docs)] // the variants and fields are the RFC's
+#[allow(missing_docs)] // The variants and fields are defined by the RFCs.
 pub enum Command {
     Capability,
     Noop,
     Logout,
     StartTls,
-    /// RFC 4959: with an initial response, still in base64 (`=` is the empty one).
+    /// The initial response (RFC 4959) is still in base64, and `=` denotes an empty one.
     Authenticate {
         mechanism: String,
         initial: Option<Vec<u8>>,
@@ -34,7 +32,7 @@ pub enum Command {
     },
     /// RFC 5161.
     Enable(Vec<String>),
-    /// RFC 2971. Name and version of the program; other fields are not kept.
+    /// RFC 2971. Holds the client's name and version. Other fields are discarded.
     Id(String),
     Namespace,
     Select(Select),
@@ -88,7 +86,7 @@ pub enum Command {
     Check,
     Close,
     Unselect,
-    /// With a set: UID EXPUNGE (RFC 4315).
+    /// With a set of UIDs, the command is UID EXPUNGE (RFC 4315).
     Expunge {
         uids: Option<SequenceSet>,
     },
@@ -130,14 +128,14 @@ pub enum Command {
 }
 
 impl std::fmt::Debug for Command {
-    /// Only the kind of command: arguments may be secrets.
+    /// Writes only the command name, because arguments may contain secrets.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name())
     }
 }
 
 impl Command {
-    /// Its name, for logs and metrics.
+    /// Returns the command name for logs and metrics.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Capability => "CAPABILITY",
@@ -180,7 +178,7 @@ impl Command {
     }
 }
 
-/// SELECT and EXAMINE.
+/// The arguments of SELECT and EXAMINE.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Select {
@@ -191,7 +189,8 @@ pub struct Select {
     pub qresync: Option<Qresync>,
 }
 
-/// RFC 7162 §3.2.5. The sequence match data is not needed: expunged uids are remembered here.
+/// The QRESYNC parameter (RFC 7162 §3.2.5). The sequence match data is ignored, because the store
+/// remembers expunged UIDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Qresync {
@@ -200,7 +199,7 @@ pub struct Qresync {
     pub known: Option<SequenceSet>,
 }
 
-/// LIST (RFC 5258, 5819, 6154).
+/// The arguments of LIST (RFC 5258, 5819, 6154).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct List {
@@ -213,7 +212,7 @@ pub struct List {
     pub return_status: Option<Vec<StatusItem>>,
 }
 
-/// Items of STATUS.
+/// A STATUS data item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum StatusItem {
@@ -229,7 +228,7 @@ pub enum StatusItem {
 }
 
 impl StatusItem {
-    /// All of them with their names.
+    /// All items with their protocol names.
     pub const ALL: &[(Self, &str)] = &[
         (Self::Messages, "MESSAGES"),
         (Self::Recent, "RECENT"),
@@ -243,7 +242,7 @@ impl StatusItem {
     ];
 }
 
-/// FETCH.
+/// The arguments of FETCH.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Fetch {
@@ -252,7 +251,7 @@ pub struct Fetch {
     pub vanished: bool,
 }
 
-/// Bytes `offset` to `offset + length` of a section.
+/// The byte range of a section from `offset` to `offset + length`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Partial {
@@ -260,7 +259,7 @@ pub struct Partial {
     pub length: u32,
 }
 
-/// One thing to fetch.
+/// A FETCH data item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum FetchItem {
@@ -292,7 +291,7 @@ pub enum FetchItem {
     },
 }
 
-/// What is between the brackets of BODY\[…].
+/// The section specification between the brackets of `BODY[…]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Section {
@@ -315,7 +314,7 @@ pub enum SectionText {
     Mime,
 }
 
-/// STORE.
+/// The arguments of STORE.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct StoreFlags {
@@ -325,18 +324,18 @@ pub struct StoreFlags {
     pub unchanged_since: Option<u64>,
 }
 
-/// SEARCH.
+/// The arguments of SEARCH.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs)]
 pub struct Search {
-    /// `None`: no RETURN.
+    /// `None` if the command has no RETURN options.
     pub options: Option<SearchOptions>,
     pub key: SearchKey,
-    /// A MODSEQ key was used.
+    /// Whether the criteria contain a MODSEQ key.
     pub uses_modseq: bool,
 }
 
-/// RETURN (RFC 4731, 5182).
+/// The RETURN options (RFC 4731, 5182).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct SearchOptions {
@@ -347,13 +346,13 @@ pub struct SearchOptions {
     pub save: bool,
 }
 
-/// RFC 9051 `search-key`, reduced to few forms.
+/// RFC 9051 `search-key`, normalised to a small number of forms.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs)]
 pub enum SearchKey {
     All,
     And(Vec<SearchKey>),
-    /// Any of these.
+    /// Matches if any of the keys matches.
     Or(Vec<SearchKey>),
     Not(Box<SearchKey>),
     Sequence(SequenceSet),

@@ -8,16 +8,15 @@ use super::{
     set::{SeqNumber, SequenceSet},
 };
 
-/// A command that is not one. The text goes to the client.
+/// An error in a command. The message is sent to the client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// Syntax error.
     #[error("{0}")]
     Bad(&'static str),
     /// SEARCH in a charset other than US-ASCII and UTF-8.
     #[error("unknown charset")]
     BadCharset,
-    /// CREATE with a special use that folders cannot have here (RFC 6154 §3).
+    /// CREATE with a special-use attribute that this server does not support (RFC 6154 §3).
     #[error("a folder can be for one of \\Drafts, \\Sent, \\Trash, \\Junk or \\Archive")]
     UseAttr,
     /// The command name is not one that this server implements.
@@ -41,23 +40,26 @@ pub(super) const fn is_astring_char(byte: u8) -> bool {
     is_atom_char(byte) || byte == b']'
 }
 
-/// What clients write in names without quotes, wildcards of LIST included.
+/// Returns whether the byte is accepted in an unquoted mailbox name. LIST wildcards are accepted
+/// too.
 const fn is_name_char(byte: u8) -> bool {
     is_astring_char(byte) || matches!(byte, b'%' | b'*') || byte >= 0x80
 }
 
-/// What people have in names and passwords, which their programs then forget to quote.
+/// Returns whether the byte is accepted in an unquoted user name or password. The check is lenient,
+/// because some clients fail to quote special characters.
 const fn is_login_char(byte: u8) -> bool {
     byte > b' ' && byte != 0x7f
 }
 
-/// A place in a command. Takes what clients send: where there is one space there may be more, and some at the end.
+/// A read position in a command. The cursor tolerates repeated and trailing spaces, which some
+/// clients send.
 pub(super) struct Cursor<'a> {
     whole: &'a [u8],
     text: &'a [u8],
     literals: std::slice::Iter<'a, Bytes>,
     keys: usize,
-    /// What comes next is not what was expected.
+    /// Whether the error refers to the next token rather than to the last one that was read.
     missed: bool,
 }
 
@@ -68,7 +70,8 @@ impl<'a> Cursor<'a> {
         Self { whole: text, text, literals: command.literals.iter(), keys: 0, missed: false }
     }
 
-    /// The word that is to blame for an error: the last one, or the next one where something else was expected. `None` at the end.
+    /// Returns the token that caused the error: the last token read, or the next one if something
+    /// else was expected. Returns `None` at the end of the command.
     pub(super) fn blame(&mut self) -> Option<String> {
         if self.missed {
             self.take(b' ');
@@ -88,7 +91,7 @@ impl<'a> Cursor<'a> {
         Some(shown.collect())
     }
 
-    /// An error about what comes next.
+    /// Returns a syntax error that refers to the next token.
     fn miss<T>(&mut self, text: &'static str) -> Result<T> {
         self.missed = true;
         bad(text)
@@ -110,7 +113,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Takes `byte` if it comes next. Of spaces all that come.
+    /// Consumes `byte` if it is next. A run of spaces is consumed as one space.
     pub(super) fn take(&mut self, byte: u8) -> bool {
         match self.text.strip_prefix(&[byte]) {
             Some(rest) => {
@@ -132,7 +135,7 @@ impl<'a> Cursor<'a> {
         self.expect(b' ', "a space is expected")
     }
 
-    /// Takes `word` in any case if it comes next and ends there.
+    /// Consumes `word`, ignoring case, if it is next and no letter or digit follows it.
     pub(super) fn keyword(&mut self, word: &str) -> bool {
         let Some(head) = self.text.get(..word.len()) else { return false };
         let ends = self.text.get(word.len()).is_none_or(|b| !b.is_ascii_alphanumeric());
@@ -150,7 +153,8 @@ impl<'a> Cursor<'a> {
         head
     }
 
-    /// Letters, digits, `.` and `-`: names of items and options, upper case.
+    /// Reads the name of an item or option (letters, digits, `.`, `-`, `=` and `_`) and returns it
+    /// in upper case.
     pub(super) fn word(&mut self) -> Result<String> {
         let word =
             self.run(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'=' | b'_'));
@@ -183,7 +187,7 @@ impl<'a> Cursor<'a> {
         self.number().and_then(|n| if n == 0 { bad("0 is not allowed here") } else { Ok(n) })
     }
 
-    /// A number below 2^63 (RFC 9051 `number64`).
+    /// Reads a number below 2^63 (RFC 9051 `number64`).
     pub(super) fn number64(&mut self) -> Result<u64> {
         let digits = self.run(|b| b.is_ascii_digit());
         if digits.is_empty() {
@@ -196,7 +200,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A literal or, with `~`, a literal8.
+    /// Reads a literal or, with a `~` prefix, a literal8.
     pub(super) fn literal(&mut self) -> Result<Bytes> {
         self.take(b'~');
         self.expect(b'{', "a literal is missing")?;
@@ -211,7 +215,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Whether a literal comes next, or a literal8. Elsewhere `~` is a letter like others.
+    /// Returns whether a literal or literal8 is next. In any other position, `~` is an ordinary
+    /// character.
     fn is_at_literal(&self) -> bool {
         self.text.strip_prefix(b"~").unwrap_or(self.text).starts_with(b"{")
     }
@@ -240,7 +245,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `string`: quoted or literal, as bytes.
+    /// Reads a quoted or literal `string` as bytes.
     pub(super) fn string_bytes(&mut self) -> Result<Vec<u8>> {
         match self.peek() {
             Some(b'"') => self.quoted(),
@@ -256,18 +261,19 @@ impl<'a> Cursor<'a> {
         self.plain_or_string(is_astring_char, "a string is expected")
     }
 
-    /// A user name or a password.
+    /// Reads a user name or a password.
     pub(super) fn login_word(&mut self) -> Result<String> {
         self.plain_or_string(is_login_char, "a user name and a password are expected")
     }
 
-    /// A mailbox name as sent, not yet decoded.
+    /// Reads a mailbox name without decoding it.
     pub(super) fn mailbox(&mut self) -> Result<String> {
         let name = self.plain_or_string(is_name_char, "a mailbox name is expected")?;
         if name.len() > limits::NAME { bad("the mailbox name is too long") } else { Ok(name) }
     }
 
-    /// [`Self::mailbox`] where no other word can follow: without quotes a name may have spaces (`Sent Items`).
+    /// Like [`Self::mailbox`], for positions where no other atom can follow. An unquoted name may
+    /// then contain spaces (`Sent Items`).
     pub(super) fn last_mailbox(&mut self) -> Result<String> {
         if self.peek() == Some(b'"') || self.is_at_literal() {
             return self.mailbox();
@@ -278,7 +284,7 @@ impl<'a> Cursor<'a> {
             let goes_on = self.take(b' ')
                 && self.peek().is_some_and(is_name_char)
                 && !self.is_at_literal()
-                // RFC 6855 §4
+                // `UTF8 (` starts the message of APPEND (RFC 6855 §4).
                 && !self.text.starts_with(b"UTF8 (");
             if !goes_on {
                 self.text = before;
@@ -298,7 +304,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `( element SP element … )`, empty allowed, bounded.
+    /// Reads `( element SP element … )`. The list may be empty, and its length is limited.
     pub(super) fn list<T>(
         &mut self,
         mut element: impl FnMut(&mut Self) -> Result<T>,
@@ -320,7 +326,7 @@ impl<'a> Cursor<'a> {
         Ok(all)
     }
 
-    /// `flag`: `\Name` or a keyword.
+    /// Reads a `flag`: `\Name` or a keyword.
     pub(super) fn flag(&mut self) -> Result<String> {
         if self.peek() == Some(b'"') {
             return self.quoted_flag();
@@ -333,7 +339,7 @@ impl<'a> Cursor<'a> {
         Ok(if system { format!("\\{name}") } else { name })
     }
 
-    /// Some programs quote all that they send.
+    /// Reads a quoted flag. Some clients quote every argument.
     fn quoted_flag(&mut self) -> Result<String> {
         let name = self.string()?;
         let word = name.strip_prefix('\\').unwrap_or(&name);
@@ -352,7 +358,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `sequence-set`, or `$` for the saved result.
+    /// Reads a `sequence-set`, or `$` for the saved search result.
     pub(super) fn sequence_set(&mut self) -> Result<SequenceSet> {
         if self.take(b'$') {
             return Ok(SequenceSet::Saved);
@@ -361,7 +367,7 @@ impl<'a> Cursor<'a> {
         loop {
             let first = self.seq_number()?;
             let last = if self.take(b':') { self.seq_number()? } else { first };
-            // the same again (`1:*,1:*,…`) costs nothing
+            // Consecutive duplicates (`1:*,1:*,…`) are stored only once.
             if ranges.last() != Some(&(first, last)) {
                 ranges.push((first, last));
             }
@@ -371,7 +377,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Counts a search key against its limit.
+    /// Counts a search key and fails if the command has too many.
     pub(super) fn count_key(&mut self) -> Result<()> {
         self.keys += 1;
         if self.keys > limits::SEARCH_KEYS { bad("too many search keys") } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! `date` and `date-time` (RFC 9051 §9).
+//! Parses and formats `date` and `date-time` (RFC 9051 §9).
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::Structure;
@@ -7,7 +7,7 @@ use time::{Date, Month, OffsetDateTime, Time, UtcOffset};
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// Writes INTERNALDATE: ` 1-Jan-2026 12:00:00 +0000`, always in UTC.
+/// Formats an INTERNALDATE such as ` 1-Jan-2026 12:00:00 +0000`, always in UTC.
 pub fn write_date_time(at: Timestamp) -> String {
     let seconds = i64::try_from(at.seconds()).unwrap_or(0);
     let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
@@ -35,17 +35,17 @@ fn calendar(text: &str) -> Option<Date> {
     Date::from_calendar_date(i32::from(year), month, u8::try_from(day).ok()?).ok()
 }
 
-/// What lies before 1970 counts as its first moment.
+/// Converts a date and time to a timestamp. Times before 1970 are clamped to the epoch.
 fn timestamp(at: OffsetDateTime) -> Timestamp {
     Timestamp(u64::try_from(at.unix_timestamp()).unwrap_or(0) * 1000)
 }
 
-/// Reads `1-Jan-2026` as the start of that day, UTC.
+/// Parses `1-Jan-2026` as the start of that day in UTC.
 pub fn parse_date(text: &str) -> Option<Timestamp> {
     Some(timestamp(calendar(text.trim())?.midnight().assume_utc()))
 }
 
-/// Reads ` 1-Jan-2026 12:00:00 +0100`, and the same without a zone as UTC.
+/// Parses ` 1-Jan-2026 12:00:00 +0100`. A missing zone means UTC.
 pub fn parse_date_time(text: &str) -> Option<Timestamp> {
     let mut words = text.split_ascii_whitespace();
     let date = calendar(words.next()?)?;
@@ -66,12 +66,13 @@ pub fn parse_date_time(text: &str) -> Option<Timestamp> {
     let hours = i8::try_from(number(zone.get(1..3)?, 2..=2)?).ok()? * sign;
     let minutes = i8::try_from(number(zone.get(3..)?, 2..=2)?).ok()? * sign;
     let offset = UtcOffset::from_hms(hours, minutes, 0).ok()?;
-    // a leap second is the last one of its minute
+    // A leap second is treated as second 59.
     let time = Time::from_hms(hour as u8, minute as u8, second.min(59) as u8).ok()?;
     Some(timestamp(date.with_time(time).assume_offset(offset)))
 }
 
-/// Reads what programs send that take a message's own Date for INTERNALDATE: `Thu, 24 Dec 2026 09:30:00 +0100`.
+/// Parses a date such as `Thu, 24 Dec 2026 09:30:00 +0100`. Some clients send the Date header of a
+/// message as its INTERNALDATE.
 pub fn parse_other_date_time(text: &str) -> Option<Timestamp> {
     let sent = Structure::parse(format!("Date: {text}\r\n\r\n").as_bytes()).envelope.sent?;
     Some(Timestamp(u64::try_from(sent).unwrap_or(0) * 1000))
@@ -91,7 +92,7 @@ mod tests {
         for text in ["Thu, 24 Dec 2026 10:30:00 +0100", "24 Dec 2026 09:30:00 GMT"] {
             assert_eq!(parse_other_date_time(text), at, "{text}");
         }
-        // a day alone begins at midnight
+        // A date without a time means midnight.
         assert_eq!(parse_other_date_time("24-Dec-2026 +0000"), parse_date("24-Dec-2026"));
         for text in ["", "yesterday", "Dec 2026 09:30:00 +0000"] {
             assert_eq!(parse_other_date_time(text).or(parse_date_time(text)), None, "{text}");

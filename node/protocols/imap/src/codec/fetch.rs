@@ -1,4 +1,4 @@
-//! FETCH arguments (RFC 9051 §6.4.5, RFC 3516, RFC 7162).
+//! Parses FETCH arguments (RFC 9051 §6.4.5, RFC 3516, RFC 7162).
 
 use super::{
     command::{Fetch, FetchItem, Partial, Section, SectionText},
@@ -18,7 +18,7 @@ pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<Fetch> {
             modifiers(c, &mut fetch)?;
             break;
         }
-        // several items without parentheses
+        // Several items are also accepted without parentheses.
         items(c, &mut fetch.items)?;
         if fetch.items.len() > limits::LIST_ITEMS {
             return bad("the list is too long");
@@ -30,7 +30,7 @@ pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<Fetch> {
     Ok(fetch)
 }
 
-/// An item, or one of the words for several.
+/// Parses one data item, or one of the macros ALL, FAST and FULL.
 fn items(c: &mut Cursor<'_>, items: &mut Vec<FetchItem>) -> Result<()> {
     if c.keyword("ALL") {
         items.extend(fast());
@@ -92,7 +92,7 @@ fn item(c: &mut Cursor<'_>) -> Result<FetchItem> {
     })
 }
 
-/// The dotted numbers, and whether a dot follows them.
+/// Parses a dotted part number and also returns whether a dot follows it.
 fn part(c: &mut Cursor<'_>) -> Result<(Vec<u32>, bool)> {
     let mut numbers = Vec::new();
     while c.peek().is_some_and(|b| b.is_ascii_digit()) {

@@ -1,53 +1,53 @@
-//! Cuts the client's bytes into commands: lines with their literals, in bounded memory.
+//! Splits client input into commands (lines and their literals) in bounded memory.
 
 use bytes::{Buf, Bytes, BytesMut};
 
 use super::limits::{self, Limits};
 
-/// A command with its literals taken out: after each `{n}` CRLF of `text` belongs the next literal.
+/// An unparsed command with its literals separated from the text. Each `{n}` CRLF in `text` refers
+/// to the next entry of `literals`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RawCommand {
-    /// The text, without the last CRLF.
+    /// The command text without the final CRLF.
     pub text: Vec<u8>,
     /// The literals in order.
     pub literals: Vec<Bytes>,
 }
 
-/// Why a command was not taken.
+/// The reason why the framer rejected a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The line is too long. Nothing sensible can follow.
+    /// The line is too long, so the rest of the input cannot be interpreted.
     LineTooLong,
     /// The literal is too large.
     TooBig,
-    /// No literals before TLS.
+    /// Literals are not accepted before TLS.
     PrivacyRequired,
-    /// Too many literals.
     TooManyLiterals,
 }
 
-/// What the bytes so far amount to.
+/// The result of framing the input received so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
     /// More bytes are needed.
     Incomplete,
-    /// A synchronizing literal is announced and welcome: ask for it, then go on.
+    /// A synchronizing literal was announced and accepted. The caller must send a continuation
+    /// request.
     Continue,
-    /// A literal above [`limits::LITERAL_AFTER`] of so many bytes is announced: get memory for it,
-    /// then call [`Framer::grant`] or [`Framer::deny`].
+    /// A literal larger than [`limits::MAX_LITERAL`] was announced. The caller must reserve memory
+    /// for it and then call [`Framer::grant_memory`] or [`Framer::deny_memory`].
     WantsMemory {
-        /// Its size.
+        /// The size of the literal.
         bytes: usize,
     },
-    /// A whole command.
+    /// A complete command.
     Command(RawCommand),
-    /// The command is refused. With `close` the connection cannot go on.
+    /// The command is rejected. If `close` is set, the connection must be closed.
     Refused {
-        /// Its tag, where it can be told.
+        /// The tag of the command, if it could be parsed.
         tag: Option<String>,
-        /// Why.
         refusal: Refusal,
-        /// Whether bytes follow that would have to be read.
+        /// Whether more bytes of the rejected command follow, which the server would have to read.
         close: bool,
     },
 }
@@ -58,7 +58,7 @@ enum State {
     Literal { left: usize, data: BytesMut },
 }
 
-/// Collects bytes until there is a command.
+/// Buffers input until a command is complete.
 pub struct Framer {
     input: BytesMut,
     scanned: usize,
@@ -78,17 +78,17 @@ impl Default for Framer {
 }
 
 impl Framer {
-    /// Where to put bytes from the network. Take all frames before putting more.
+    /// Returns the buffer for bytes from the network. The caller must take all frames before
+    /// appending more.
     pub fn input(&mut self) -> &mut BytesMut {
         &mut self.input
     }
 
-    /// Whether a command has begun.
+    /// Returns whether any part of a command is buffered.
     pub fn has_begun(&self) -> bool {
         !self.input.is_empty() || !self.command.text.is_empty()
     }
 
-    /// Bytes that are held.
     pub fn held(&self) -> usize {
         let literal = match &self.state {
             State::Literal { data, .. } => data.capacity(),
@@ -98,7 +98,8 @@ impl Framer {
         self.input.capacity() + self.command.text.capacity() + literals + literal
     }
 
-    /// The next raw line without CRLF, for SASL answers and IDLE. `Err` if longer than `max`.
+    /// Returns the next raw line without its CRLF, for SASL responses and IDLE. Fails if the line
+    /// is longer than `max`.
     pub fn line(&mut self, max: usize) -> Result<Option<Bytes>, Refusal> {
         let found = self.input.iter().skip(self.scanned).position(|byte| *byte == b'\n');
         match found.map(|at| at + self.scanned) {
@@ -120,7 +121,7 @@ impl Framer {
         }
     }
 
-    /// The next frame under `limits`.
+    /// Returns the next frame, enforcing `limits`.
     pub fn next(&mut self, limits: Limits) -> Frame {
         loop {
             match std::mem::replace(&mut self.state, State::Line) {
@@ -141,14 +142,16 @@ impl Framer {
         }
     }
 
-    /// The memory asked for by [`Frame::WantsMemory`] is there. Whether to ask the client for the literal.
+    /// Confirms that the memory requested by [`Frame::NeedsMemory`] is reserved. Returns whether
+    /// the client expects a continuation request.
     pub fn grant(&mut self) -> bool {
         let State::Granting { bytes, wait } = self.state else { return false };
         self.begin_literal(bytes);
         wait
     }
 
-    /// The memory is not there: the frame to act on.
+    /// Reports that the requested memory is unavailable, and returns the frame that rejects the
+    /// command.
     pub fn deny(&mut self) -> Frame {
         let wait = matches!(self.state, State::Granting { wait: true, .. });
         self.refuse(Refusal::TooBig, !wait)
@@ -159,7 +162,7 @@ impl Framer {
         self.state = State::Literal { left: bytes, data };
     }
 
-    /// Moves input into a literal; whether it is complete.
+    /// Moves input into the current literal and returns whether the literal is complete.
     fn fill(&mut self, left: usize, mut data: BytesMut) -> bool {
         let take = left.min(self.input.len());
         data.extend_from_slice(self.input.get(..take).unwrap_or_default());
@@ -172,7 +175,8 @@ impl Framer {
         true
     }
 
-    /// Takes a line from the input; `None` to look again.
+    /// Consumes one line of input. Returns `None` if the state changed and the caller must
+    /// continue.
     fn next_line(&mut self, limits: Limits) -> Option<Frame> {
         let limit = self.line_limit(limits);
         let found = self.input.iter().skip(self.scanned).position(|byte| *byte == b'\n');
@@ -187,7 +191,7 @@ impl Framer {
         self.scanned = 0;
         self.command.text.extend_from_slice(self.input.get(..=at).unwrap_or_default());
         self.input.advance(at + 1);
-        // scripts and people at a terminal end lines with LF alone
+        // Scripts and terminal users end lines with a bare LF.
         if !self.command.text.ends_with(b"\r\n") {
             self.command.text.truncate(self.command.text.len() - 1);
             self.command.text.extend_from_slice(b"\r\n");
@@ -250,7 +254,7 @@ pub(super) struct Announced {
     pub(super) wait: bool,
 }
 
-/// The literal that a line announces at its end: `{n}`, `{n+}` (RFC 7888), CRLF included.
+/// Parses the literal header at the end of a line: `{n}` or `{n+}` (RFC 7888), followed by CRLF.
 fn announced(line: &[u8]) -> Option<Announced> {
     let line = line.strip_suffix(b"}\r\n")?;
     let (line, wait) = match line.strip_suffix(b"+") {
@@ -266,7 +270,7 @@ fn announced(line: &[u8]) -> Option<Announced> {
     Some(Announced { bytes, wait })
 }
 
-/// The tag at the start of a command, if it is one (RFC 9051 §9).
+/// Returns the tag at the start of a command, if it is valid (RFC 9051 §9).
 pub(super) fn tag(text: &[u8]) -> Option<String> {
     let text = text.get(..text.len().min(limits::TAG + 1))?;
     let end = text.iter().position(|byte| *byte == b' ')?;

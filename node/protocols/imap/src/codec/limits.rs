@@ -1,89 +1,90 @@
-//! Every length, depth and count that a client controls, in one table.
+//! The limits on every length, depth and count that a client controls.
 
 use std::time::Duration;
 
-/// Longest command line in bytes before sign-on.
+/// The maximum length of a command line before login, in bytes.
 pub const LINE_BEFORE: usize = 8 * 1024;
-/// Longest literal in bytes before sign-on, under TLS. Without TLS there are none.
+/// The maximum size of a literal before login, in bytes. Without TLS, no literals are accepted
+/// before login.
 pub const LITERAL_BEFORE: usize = 4 * 1024;
-/// Longest command text in bytes (without literals) after sign-on.
+/// The maximum length of the command text after login, in bytes, excluding literals.
 pub const LINE_AFTER: usize = 64 * 1024;
-/// Longest literal in bytes after sign-on, other than the message of APPEND.
+/// The maximum size of a literal after login, in bytes, except for the message of APPEND.
 pub const LITERAL_AFTER: usize = 64 * 1024;
-/// Most literals in one command.
 pub const LITERALS: usize = 32;
-/// Longest SASL message in bytes, decoded.
+/// The maximum size of a decoded SASL message, in bytes.
 pub const SASL: usize = 64 * 1024;
-/// Longest SASL line in bytes, in base64, with room for the AUTHENTICATE command.
+/// The maximum length of a base64-encoded SASL line, in bytes, including room for the AUTHENTICATE
+/// command.
 pub const SASL_LINE: usize = SASL / 3 * 4 + 256;
-/// Most keywords that FLAGS tells of a mailbox.
+/// The maximum number of keywords in the FLAGS response.
 pub const KEYWORDS: usize = 200;
-/// Letters of a word that is to blame for a refusal, in the text of that.
+/// The maximum number of characters of the offending token that an error message quotes.
 pub const SHOWN: usize = 40;
-/// Longest tag in bytes.
+/// The maximum length of a tag, in bytes.
 pub const TAG: usize = 64;
-/// Deepest nesting of search keys. A chain of ORs is one level.
+/// The maximum nesting depth of search keys. A chain of ORs counts as one level.
 pub const SEARCH_DEPTH: usize = 64;
-/// Most search keys in one command.
+/// The maximum number of search keys in one command.
 pub const SEARCH_KEYS: usize = 2_000;
-/// Most items, flags, patterns or fields in one list.
+/// The maximum number of items, flags, patterns or fields in one list.
 pub const LIST_ITEMS: usize = 1_000;
-/// Most patterns of one LIST command.
+/// The maximum number of patterns in one LIST command.
 pub const PATTERNS: usize = 32;
-/// Characters of patterns times characters of mailbox names that one LIST compares.
+/// The maximum cost of one LIST command: the total length of the patterns times the total length of
+/// the mailbox names.
 pub const LIST_WORK: usize = 50_000_000;
-/// Longest LIST pattern or mailbox name in bytes, as sent.
+/// The maximum length of a LIST pattern or mailbox name as sent, in bytes.
 pub const NAME: usize = 4 * 1024;
-/// Deepest part number in a section.
+/// The maximum depth of a part number in a section.
 pub const PART_DEPTH: usize = 100;
-/// Failed sign-ons on one connection before it is closed.
+/// The number of failed logins after which the connection is closed.
 pub const FAILED_SIGN_ONS: u32 = 5;
-/// Commands that make no sense, one after the other, before the connection is closed.
+/// The number of consecutive invalid commands after which the connection is closed.
 pub const BAD_COMMANDS: u32 = 20;
-/// A command line before sign-on, a TLS handshake and a SASL answer must be complete by then.
+/// The time allowed before login for each command line, TLS handshake and SASL response.
 pub const WAIT_BEFORE: Duration = Duration::from_secs(60);
-/// A connection must be signed on by then.
+/// The time after connecting within which a client must log in.
 pub const SIGN_ON: Duration = Duration::from_secs(300);
-/// A client that has begun a command must send something by then.
+/// The maximum time without input in the middle of a command.
 pub const WAIT_WITHIN: Duration = Duration::from_secs(60);
-/// A client must take [`WRITE_CHUNK`] bytes by then.
+/// The time within which a client must accept [`WRITE_CHUNK`] bytes.
 pub const WAIT_WRITE: Duration = Duration::from_secs(60);
-/// Output is handed to the network in pieces of this size in bytes.
+/// The size in bytes of the chunks in which output is written to the network.
 pub const WRITE_CHUNK: usize = 64 * 1024;
-/// Bytes of literals above [`LITERAL_AFTER`] that all connections together may hold in memory.
+/// The memory in bytes that all connections together may use for literals larger than
+/// [`MAX_LITERAL`].
 pub const APPEND_MEMORY: usize = 512 << 20;
-/// A client that waits in IDLE hears something at least so often: routers forget silent connections, the cheapest after 5 minutes.
+/// The interval between keepalive responses during IDLE. Routers drop inactive connections, and the
+/// cheapest ones do so after 5 minutes.
 pub const STILL_HERE: Duration = Duration::from_secs(4 * 60);
-/// How long a connection waits for its client. Tests have less patience.
+/// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
 pub struct Waits {
-    /// [`WAIT_BEFORE`].
+    /// Defaults to [`PRE_LOGIN_TIMEOUT`].
     pub before: Duration,
-    /// [`SIGN_ON`].
+    /// Defaults to [`LOGIN_TIMEOUT`].
     pub sign_on: Duration,
-    /// [`WAIT_WITHIN`].
+    /// Defaults to [`READ_TIMEOUT`].
     pub within: Duration,
-    /// [`WAIT_WRITE`].
+    /// Defaults to [`WRITE_TIMEOUT`].
     pub write: Duration,
 }
 
 impl Waits {
-    /// Those of the table.
     pub const STANDARD: Self =
         Self { before: WAIT_BEFORE, sign_on: SIGN_ON, within: WAIT_WITHIN, write: WAIT_WRITE };
 }
 
-/// A literal waits so long for that memory before it is refused.
+/// The time that a large literal waits for memory before it is rejected.
 pub const WAIT_MEMORY: Duration = Duration::from_secs(30);
 
-/// One row of the table of limits.
+/// An entry of the table of limits.
 #[derive(Clone, Copy, Debug)]
 pub struct LimitSpec {
-    /// What is limited, with its unit.
+    /// The limited quantity and its unit.
     pub what: &'static str,
-    /// The limit.
     pub value: u64,
-    /// What happens beyond it.
     pub beyond: &'static str,
 }
 
@@ -91,7 +92,7 @@ const fn row(what: &'static str, value: u64, beyond: &'static str) -> LimitSpec 
     LimitSpec { what, value, beyond }
 }
 
-/// All limits, for the guide.
+/// The table of limits that appears in the guide.
 pub const LIMITS: &[LimitSpec] = &[
     row("command line before sign-on, bytes", LINE_BEFORE as u64, "BAD, then BYE"),
     row(
@@ -132,24 +133,25 @@ pub const LIMITS: &[LimitSpec] = &[
     ),
 ];
 
-/// The limits that apply to a command in the present state of a connection.
+/// The size limits for a command in the current connection state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Command text.
+    /// The maximum length of the command text.
     pub line: usize,
-    /// A literal.
+    /// The maximum size of a literal.
     pub literal: usize,
-    /// The message of APPEND.
+    /// The maximum size of the message of APPEND.
     pub message: usize,
 }
 
 impl Limits {
-    /// Before TLS: no literals, so that no secret is read.
+    /// The limits before TLS. Literals are rejected so that the server reads no secret in
+    /// plaintext.
     pub const CLEAR: Self = Self { line: LINE_BEFORE, literal: 0, message: 0 };
-    /// Under TLS, before sign-on.
+    /// The limits with TLS, before login.
     pub const BEFORE: Self = Self { line: LINE_BEFORE, literal: LITERAL_BEFORE, message: 0 };
 
-    /// After sign-on.
+    /// Returns the limits after login.
     pub const fn after(message: usize) -> Self {
         Self { line: LINE_AFTER, literal: LITERAL_AFTER, message }
     }

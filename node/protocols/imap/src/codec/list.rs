@@ -1,4 +1,5 @@
-//! LIST (RFC 9051 §6.3.9, with RFC 5258, 5819, 6154), LSUB and STATUS items.
+//! Parses the arguments of LIST (RFC 9051 §6.3.9, with RFC 5258, 5819, 6154) and LSUB, and STATUS
+//! items.
 
 use posthouse_store::FolderUse;
 
@@ -8,7 +9,7 @@ use super::{
     limits,
 };
 
-/// Special uses with their attributes (RFC 6154 §2). INBOX has none.
+/// The special uses and their attributes (RFC 6154 §2). INBOX has no attribute.
 pub const SPECIAL_USES: &[(FolderUse, &str)] = &[
     (FolderUse::Drafts, "\\Drafts"),
     (FolderUse::Sent, "\\Sent"),
@@ -60,7 +61,7 @@ fn return_options(c: &mut Cursor<'_>, list: &mut List) -> Result<()> {
     c.list(|c| {
         match c.word()?.as_str() {
             "SUBSCRIBED" => list.return_subscribed = true,
-            // children and special uses are always told
+            // Child and special-use attributes are always returned.
             "CHILDREN" | "SPECIAL-USE" => {}
             "STATUS" => {
                 c.space()?;
@@ -73,7 +74,7 @@ fn return_options(c: &mut Cursor<'_>, list: &mut List) -> Result<()> {
     .map(drop)
 }
 
-/// Some clients write the empty reference as NIL.
+/// Parses the reference name. Some clients send NIL for an empty reference.
 fn reference(c: &mut Cursor<'_>) -> Result<String> {
     if c.keyword("NIL") { Ok(String::new()) } else { c.mailbox() }
 }
@@ -92,7 +93,7 @@ pub(super) fn status_items(c: &mut Cursor<'_>) -> Result<Vec<StatusItem>> {
             None => bad("unknown STATUS item"),
         }
     })?;
-    // once each, however often it was asked for
+    // Each item is returned once, even if the client repeats it.
     items.sort_by_key(|item| *item as u8);
     items.dedup();
     if items.is_empty() { bad("STATUS needs an item") } else { Ok(items) }

@@ -1,4 +1,4 @@
-//! Commands: one function for each that has arguments.
+//! The command parser, with one function for each command that has arguments.
 
 use posthouse_store::{FlagChange, FolderUse};
 
@@ -11,18 +11,17 @@ use super::{
     limits, list, search, sort,
 };
 
-/// What is wrong with a command, and its tag where that can be told.
+/// A parse error together with the tag of the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadCommand {
-    /// The tag.
+    /// The tag, if it could be parsed.
     pub tag: Option<String>,
-    /// The error.
     pub error: ParseError,
-    /// What the client is told: `FETCH: unknown FETCH item at "FLAGZ"`. Has nothing of a sign-on.
+    /// The response text, such as `FETCH: unknown FETCH item at "FLAGZ"`. It never quotes the
+    /// arguments of LOGIN or AUTHENTICATE.
     pub text: String,
 }
 
-/// Parses a command.
 pub fn parse(raw: &RawCommand) -> std::result::Result<Tagged, BadCommand> {
     let tag = tag(&raw.text);
     let Some(name) = tag.clone() else {
@@ -169,7 +168,7 @@ fn enable(c: &mut Cursor<'_>) -> Result<Command> {
     Ok(Command::Enable(names))
 }
 
-/// NIL is empty.
+/// Parses an `nstring`. NIL yields an empty string.
 fn nil_or_string(c: &mut Cursor<'_>) -> Result<String> {
     match c.peek() {
         Some(b'"') => c.string_bytes().map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
@@ -202,7 +201,7 @@ fn select(c: &mut Cursor<'_>, read_only: bool) -> Result<Command> {
     Ok(Command::Select(select))
 }
 
-/// `None` is CONDSTORE.
+/// Parses one SELECT parameter. Returns `None` for CONDSTORE.
 fn select_parameter(c: &mut Cursor<'_>) -> Result<Option<Qresync>> {
     match c.word()?.as_str() {
         "CONDSTORE" => return Ok(None),
@@ -240,7 +239,7 @@ fn create(c: &mut Cursor<'_>) -> Result<Command> {
         c.space()?;
         for flag in c.list(Cursor::flag)? {
             match list::special_use(&flag) {
-                // one use is all that a folder has here
+                // A folder can have only one special use.
                 Some(found) if purpose == FolderUse::None || purpose == found => purpose = found,
                 _ => return Err(ParseError::UseAttr),
             }
@@ -268,7 +267,7 @@ fn append(c: &mut Cursor<'_>) -> Result<Command> {
         c.take(b' ');
     }
     let message = if c.keyword("UTF8") {
-        // RFC 6855 §4
+        // The UTF8 data extension (RFC 6855 §4).
         c.space()?;
         c.expect(b'(', "a parenthesis is missing")?;
         let message = c.literal()?;

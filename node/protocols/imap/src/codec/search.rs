@@ -1,4 +1,4 @@
-//! SEARCH arguments (RFC 9051 §6.4.4, RFC 7162 §3.1.5).
+//! Parses SEARCH arguments (RFC 9051 §6.4.4, RFC 7162 §3.1.5).
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(super) fn search(c: &mut Cursor<'_>) -> Result<Search> {
     Ok(Search { options, ..keys(c)? })
 }
 
-/// `RETURN (…)` and the space behind it, if they are there.
+/// Parses `RETURN (…)` and the space after it, if present.
 pub(super) fn options(c: &mut Cursor<'_>) -> Result<Option<SearchOptions>> {
     if !c.keyword("RETURN") {
         return Ok(None);
@@ -54,7 +54,7 @@ pub(super) fn charset(c: &mut Cursor<'_>) -> Result<()> {
     }
 }
 
-/// One or more keys: all of them must match.
+/// Parses one or more keys, all of which must match.
 pub(super) fn keys(c: &mut Cursor<'_>) -> Result<Search> {
     let mut keys = Keys::default();
     let mut all = vec![keys.next(c)?];
@@ -64,21 +64,22 @@ pub(super) fn keys(c: &mut Cursor<'_>) -> Result<Search> {
     Ok(Search { options: None, key: both(all)?.key, uses_modseq: keys.use_modseq })
 }
 
-/// A key and how deep it is nested. What is a list for whoever reads it counts as one level, however it was written: programs make
-/// `OR a OR b OR c …` of hundreds of addresses.
+/// A search key with its nesting depth. Keys that flatten to one list count as one level, however
+/// they were written, because clients build chains such as `OR a OR b OR c …` from hundreds of
+/// addresses.
 struct Nested {
     key: SearchKey,
     depth: usize,
 }
 
-/// What a key is part of that is being read.
+/// An operator or list whose operands are still being parsed.
 enum Open {
     Not,
     Or(Option<Nested>),
     List(Vec<Nested>),
 }
 
-/// Reads keys one after the other, without recursion.
+/// Parses search keys without recursion.
 #[derive(Default)]
 struct Keys {
     use_modseq: bool,
@@ -90,7 +91,7 @@ impl Keys {
         loop {
             c.count_key()?;
             let Some(mut done) = self.begin(c, &mut open)? else { continue };
-            // ends all that this key ends
+            // Close every pending operator that this key completes.
             loop {
                 match open.pop() {
                     None => return Ok(done),
@@ -119,7 +120,7 @@ impl Keys {
         }
     }
 
-    /// A whole key, or `None` after the beginning of one that has others.
+    /// Parses a simple key, or pushes the start of a compound key onto `open` and returns `None`.
     fn begin(&mut self, c: &mut Cursor<'_>, open: &mut Vec<Open>) -> Result<Option<Nested>> {
         if c.take(b'(') {
             c.take(b' ');
@@ -225,7 +226,8 @@ fn flag_key(name: &str) -> Option<SearchKey> {
         "FLAGGED" => SearchKey::System(Flags::FLAGGED),
         "SEEN" => SearchKey::System(Flags::SEEN),
         "ALL" if !negated => SearchKey::All,
-        // nothing is \Recent here (RFC 9051 Appendix A has done away with it). Programs that ask for it want what nobody has read
+        // No message has the \Recent flag, which RFC 9051 Appendix A removed. Clients that search
+        // for it want unread messages.
         "OLD" if !negated => SearchKey::System(Flags::SEEN),
         "RECENT" | "NEW" if !negated => negate(SearchKey::System(Flags::SEEN)),
         _ => return None,
@@ -268,7 +270,8 @@ fn argument_key(name: &str, c: &mut Cursor<'_>) -> Result<SearchKey> {
     }
 }
 
-/// `MODSEQ ["/flags/…" SP (priv|shared|all) SP] n`: flags have one modseq for all here.
+/// Parses `MODSEQ ["/flags/…" SP (priv|shared|all) SP] n`. The entry name and type are ignored,
+/// because all flags of a message share one modseq.
 fn modseq(c: &mut Cursor<'_>) -> Result<SearchKey> {
     c.space()?;
     if c.peek() == Some(b'"') {

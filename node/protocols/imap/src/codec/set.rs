@@ -1,27 +1,26 @@
-//! Sets of numbers as sorted ranges, and sequence sets as the client writes them.
+//! Sequence sets as the client sends them, and sets of numbers stored as sorted ranges.
 
 use posthouse_store::UidSet;
 
 /// One end of a range (RFC 9051 `seq-number`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeqNumber {
-    /// A number.
     Number(u32),
-    /// `*`: the largest in use.
+    /// `*`, the largest number in use.
     Last,
 }
 
 /// RFC 9051 `sequence-set`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SequenceSet {
-    /// Ranges, as sent.
+    /// The ranges as sent.
     Ranges(Vec<(SeqNumber, SeqNumber)>),
-    /// `$` (RFC 5182).
+    /// `$`, the saved search result (RFC 5182).
     Saved,
 }
 
 impl SequenceSet {
-    /// The numbers, with `*` as `last`. `None` for `$`.
+    /// Returns the numbers in the set, substituting `last` for `*`. Returns `None` for `$`.
     pub fn resolve(&self, last: u32) -> Option<Ranges> {
         let Self::Ranges(ranges) = self else { return None };
         let number = |n: SeqNumber| match n {
@@ -36,7 +35,7 @@ impl SequenceSet {
     }
 }
 
-/// Numbers as closed ranges: ascending, not touching.
+/// A set of numbers, stored as inclusive ranges in ascending order that neither overlap nor adjoin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ranges(Vec<(u32, u32)>);
 
@@ -66,7 +65,7 @@ impl FromIterator<u32> for Ranges {
 }
 
 impl Ranges {
-    /// From ranges in any order.
+    /// Builds a set from ranges in any order.
     pub fn new(mut ranges: Vec<(u32, u32)>) -> Self {
         ranges.retain(|(first, last)| first <= last);
         if !ranges.windows(2).all(|w| matches!(w, [a, b] if a.1 < b.0 && b.0 - a.1 > 1)) {
@@ -85,48 +84,44 @@ impl Ranges {
         Self(ranges)
     }
 
-    /// One range.
+    /// Returns the set that consists of one inclusive range.
     pub fn span(first: u32, last: u32) -> Self {
         Self::new(vec![(first, last)])
     }
 
-    /// The ranges.
     pub fn as_slice(&self) -> &[(u32, u32)] {
         &self.0
     }
 
-    /// Whether there is nothing in it.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many numbers.
+    /// Returns how many numbers the set contains.
     pub fn count(&self) -> u64 {
         self.0.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
     }
 
-    /// The smallest.
+    /// Returns the smallest number.
     pub fn first(&self) -> Option<u32> {
         self.0.first().map(|range| range.0)
     }
 
-    /// The largest.
+    /// Returns the largest number.
     pub fn last(&self) -> Option<u32> {
         self.0.last().map(|range| range.1)
     }
 
-    /// Whether `number` is in it.
     pub fn contains(&self, number: u32) -> bool {
         let at = self.0.partition_point(|range| range.1 < number);
         self.0.get(at).is_some_and(|range| range.0 <= number)
     }
 
-    /// All numbers, ascending.
+    /// Iterates over the numbers in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = u32> + '_ {
         self.0.iter().flat_map(|(first, last)| *first..=*last)
     }
 
-    /// What is in both.
     pub fn intersect(&self, other: &Self) -> Self {
         let (mut a, mut b) = (self.0.iter().peekable(), other.0.iter().peekable());
         let mut both = Vec::new();
@@ -144,12 +139,11 @@ impl Ranges {
         Self(both)
     }
 
-    /// What is in either.
     pub fn union(&self, other: &Self) -> Self {
         Self::new(self.0.iter().chain(&other.0).copied().collect())
     }
 
-    /// What is only in this.
+    /// Returns the numbers that are in this set but not in `other`.
     pub fn subtract(&self, other: &Self) -> Self {
         let mut rest = Vec::new();
         let mut cuts = other.0.iter().peekable();
@@ -181,7 +175,7 @@ impl Ranges {
         Self(rest)
     }
 
-    /// Cut into pieces of at most `size` numbers, in order.
+    /// Splits the set into chunks of at most `size` numbers, in ascending order.
     pub fn pieces(&self, size: u32) -> Vec<Self> {
         let mut pieces = Vec::new();
         let (mut piece, mut room) = (Vec::new(), size.max(1));

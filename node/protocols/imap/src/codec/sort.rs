@@ -1,4 +1,4 @@
-//! SORT (RFC 5256, 5267, 5957) and THREAD (RFC 5256) arguments.
+//! Parses the arguments of SORT (RFC 5256, 5267, 5957) and THREAD (RFC 5256).
 
 use posthouse_store::{SortBy, SortKey, Threading};
 
@@ -8,7 +8,6 @@ use super::{
     search,
 };
 
-/// What clients sort by.
 const KEYS: [(&str, SortBy); 9] = [
     ("ARRIVAL", SortBy::Arrival),
     ("CC", SortBy::Cc),

@@ -1,13 +1,13 @@
-//! ENVELOPE and BODYSTRUCTURE (RFC 9051 §7.5.2) from the cached structure.
+//! Encodes ENVELOPE and BODYSTRUCTURE (RFC 9051 §7.5.2) from the cached MIME structure.
 
 use posthouse_store::{MailAddress, MailEnvelope, Part, Structure};
 
 use super::Writer;
 
-/// Deepest nesting that is written: that of the store, for messages within messages too.
+/// The maximum nesting depth that is written. It follows the store's limit and also applies to
+/// embedded messages.
 const DEPTH: usize = Structure::MAX_DEPTH + 2;
 
-/// Writes an envelope.
 pub fn envelope(out: &mut Writer, envelope: &MailEnvelope) {
     out.text("(");
     out.nstring(envelope.date.as_deref());
@@ -40,7 +40,7 @@ fn addresses(out: &mut Writer, list: &[MailAddress]) {
     for address in list {
         out.text("(");
         out.nstring(address.name.as_deref());
-        // adl, the source route, is gone from addresses
+        // The source route (`addr-adl`) is obsolete and always NIL.
         out.text(" NIL ");
         out.nstring(address.mailbox.as_deref());
         out.text(" ");
@@ -50,7 +50,7 @@ fn addresses(out: &mut Writer, list: &[MailAddress]) {
     out.text(")");
 }
 
-/// Writes a body structure; without the extension data for BODY.
+/// Writes a body structure. BODY omits the extension data that BODYSTRUCTURE (`extended`) includes.
 pub fn body(out: &mut Writer, part: &Part, extended: bool) {
     body_at(out, part, extended, 0);
 }
@@ -76,7 +76,8 @@ fn body_at(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
 
 fn single(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
     let message = part.message.as_deref().filter(|_| depth < DEPTH);
-    // a multipart without parts, or a message that is none, is opaque here
+    // A multipart without parts, or a message part without a parsed message, is reported as
+    // application/octet-stream.
     let opaque = part.kind == "multipart" || (is_message(part) && message.is_none());
     let (kind, subtype) = if opaque {
         ("application", "octet-stream")

@@ -1,4 +1,4 @@
-//! The codec as tables of cases.
+//! Table-driven tests of the codec.
 
 use super::*;
 
@@ -17,7 +17,6 @@ fn one(wire: &[u8]) -> Result<Tagged, BadCommand> {
     }
 }
 
-/// Valid commands of every kind.
 pub(super) const VALID: &[&[u8]] = &[
     b"a CAPABILITY\r\n",
     b"A001 noop\r\n",
@@ -96,7 +95,7 @@ fn every_prefix_of_a_valid_command_is_incomplete() {
             };
             let prefix = String::from_utf8_lossy(&wire[..end]);
             assert_eq!(frame, Frame::Incomplete, "{prefix:?}");
-            // and byte by byte it becomes the same command
+            // Feeding the rest byte by byte yields the same command.
             for byte in &wire[end..] {
                 assert!(matches!(
                     framer.next(Limits::after(1 << 20)),
@@ -232,7 +231,7 @@ fn whoever_is_refused_hears_which_word_is_to_blame() {
             "APPEND x \"1-Foo-2026\" {1+}\r\nx",
             "APPEND: a date like 24-Dec-2026 09:30:00 +0100 is expected at \"\"1-Foo-2026\"\"",
         ),
-        // nothing of what may be a password
+        // Errors must not quote anything that could be a password.
         ("LOGIN ada \"secret", "a quoted string does not end"),
         ("LOGIN ada secret other", "more than the command takes (names with spaces need quotes)"),
     ] {
@@ -262,7 +261,7 @@ fn refusal(wire: &[u8], limits: Limits) -> Frame {
     Frame::Incomplete
 }
 
-/// reliability A11.
+/// Covers attack A11 of the reliability catalogue.
 #[test]
 fn too_large_lines_and_literals_are_refused_before_they_are_sent() {
     use super::Refusal::*;
@@ -321,7 +320,7 @@ fn a_repeated_sequence_set_costs_one_range() {
 
 #[test]
 fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
-    // xorshift: the same run every time
+    // A xorshift generator with a fixed seed makes the test deterministic.
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
     let mut next = |below: usize| {
         seed ^= seed << 13;

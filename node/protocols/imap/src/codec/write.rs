@@ -1,11 +1,11 @@
-//! Data to response bytes.
+//! Encodes responses.
 
 use std::fmt::{Display, Write as _};
 
 use bytes::{Bytes, BytesMut};
 use posthouse_store::Flags;
 
-/// Strings up to this size in bytes are sent quoted where possible.
+/// The maximum length in bytes of a string that is sent quoted rather than as a literal.
 const QUOTED: usize = 1_000;
 
 const FLAGS: &[(u8, &str)] = &[
@@ -16,7 +16,8 @@ const FLAGS: &[(u8, &str)] = &[
     (Flags::DRAFT, "\\Draft"),
 ];
 
-/// Response codes (RFC 9051 §7.1, RFC 5530, RFC 7162, RFC 4978). Named nowhere else.
+/// Response codes (RFC 9051 §7.1, RFC 5530, RFC 7162, RFC 4978). Their protocol names are defined
+/// only here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Code {
@@ -45,7 +46,7 @@ pub enum Code {
 }
 
 impl Code {
-    /// As it is sent, without brackets.
+    /// Returns the code as it is sent, without brackets.
     pub const fn text(self) -> &'static str {
         match self {
             Self::AlreadyExists => "ALREADYEXISTS",
@@ -74,38 +75,38 @@ impl Code {
     }
 }
 
-/// Composes responses.
+/// A buffer in which responses are encoded.
 #[derive(Default)]
 pub struct Writer {
     buffer: BytesMut,
-    /// The client has enabled UTF-8 in quoted strings and names (RFC 9051, RFC 6855).
+    /// Whether the client has enabled UTF-8 in quoted strings and mailbox names (RFC 9051,
+    /// RFC 6855).
     pub utf8: bool,
 }
 
 impl Writer {
-    /// Bytes that are composed and not yet taken.
+    /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
         self.buffer.len()
     }
 
-    /// Whether nothing is composed.
     pub fn is_empty(&self) -> bool {
         self.buffer.is_empty()
     }
 
-    /// Takes what is composed.
+    /// Removes and returns the buffered bytes.
     pub fn take(&mut self) -> Bytes {
         self.buffer.split().freeze()
     }
 
-    /// Adds text of our own.
+    /// Appends text that the server generated, without escaping it.
     pub fn text(&mut self, text: impl Display) -> &mut Self {
-        // writing into memory cannot fail
+        // Writing to memory cannot fail.
         let _ = write!(self.buffer, "{text}");
         self
     }
 
-    /// Adds a number.
+    /// Appends a decimal number.
     pub fn number(&mut self, mut number: u32) -> &mut Self {
         let mut digits = [b'0'; 10];
         let mut at = digits.len();
@@ -120,28 +121,26 @@ impl Writer {
         self.bytes(digits.get(at..).unwrap_or_default())
     }
 
-    /// What is composed.
     pub fn as_bytes(&self) -> &[u8] {
         &self.buffer
     }
 
-    /// Forgets what is composed.
     pub fn clear(&mut self) {
         self.buffer.clear();
     }
 
-    /// Adds bytes as they are.
+    /// Appends raw bytes.
     pub fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.buffer.extend_from_slice(bytes);
         self
     }
 
-    /// An untagged response of our own text.
+    /// Appends an untagged response. The text is not escaped.
     pub fn untagged(&mut self, text: impl Display) {
         self.text("* ").text(text).text("\r\n");
     }
 
-    /// A status response: `tag OK [CODE] text`.
+    /// Appends a status response: `tag OK [CODE] text`.
     pub fn status(&mut self, tag: &str, kind: &str, code: Option<&str>, text: &str) {
         self.text(tag).text(" ").text(kind).text(" ");
         if let Some(code) = code {
@@ -150,12 +149,13 @@ impl Writer {
         self.text(text).text("\r\n");
     }
 
-    /// The head of a literal of `length` bytes.
+    /// Appends the header of a literal of `length` bytes.
     pub fn literal_head(&mut self, length: usize, binary: bool) {
         self.text(if binary { "~{" } else { "{" }).text(length).text("}\r\n");
     }
 
-    /// `string`: quoted where that is possible, else a literal. NULs, which neither can have, are left out.
+    /// Appends a `string`, quoted if possible and otherwise as a literal. NUL characters are
+    /// dropped, because neither form allows them.
     pub fn string(&mut self, value: &str) {
         let quotable = value.len() <= QUOTED
             && value
@@ -182,7 +182,7 @@ impl Writer {
         self.buffer.extend_from_slice(b"\"");
     }
 
-    /// `nstring`.
+    /// Appends an `nstring`.
     pub fn nstring(&mut self, value: Option<&str>) {
         match value {
             Some(value) => self.string(value),
@@ -192,7 +192,8 @@ impl Writer {
         }
     }
 
-    /// A mailbox name: UTF-8 if enabled, else modified UTF-7.
+    /// Appends a mailbox name, in UTF-8 if the client has enabled it and otherwise in modified
+    /// UTF-7.
     pub fn mailbox(&mut self, name: &str) {
         if self.utf8 {
             self.string(name);
@@ -201,7 +202,7 @@ impl Writer {
         }
     }
 
-    /// A parenthesized list of flags.
+    /// Appends a parenthesised list of flags.
     pub fn flags(&mut self, flags: &Flags) {
         self.text("(");
         let system = FLAGS.iter().filter(|(bit, _)| flags.system & bit != 0).map(|flag| flag.1);
@@ -213,12 +214,12 @@ impl Writer {
         self.text(")");
     }
 
-    /// All system flags, for FLAGS and PERMANENTFLAGS.
+    /// Returns the names of all system flags, for FLAGS and PERMANENTFLAGS.
     pub fn all_system_flags() -> String {
         FLAGS.iter().map(|flag| flag.1).collect::<Vec<_>>().join(" ")
     }
 
-    /// The bit of a system flag by its name, any case.
+    /// Returns the bit of the system flag with this name, ignoring case.
     pub fn system_flag(name: &str) -> Option<u8> {
         FLAGS.iter().find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|flag| flag.0)
     }

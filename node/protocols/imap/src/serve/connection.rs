@@ -1,4 +1,4 @@
-//! One connection from greeting to good bye. Commands run in order.
+//! The command loop of one connection, from the greeting to BYE. Commands run in order.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -19,7 +19,6 @@ use crate::{
     session::{Closed, Facts, Flow, Out, Session},
 };
 
-/// One connection.
 pub(super) struct Connection {
     pub(super) context: Arc<Context>,
     pub(super) session: Session<StorePort>,
@@ -27,7 +26,7 @@ pub(super) struct Connection {
     pub(super) framer: Framer,
     pub(super) origin: Origin,
     pub(super) watch: Option<Watch>,
-    /// The right of who signed on to go on.
+    /// Reports when the authenticated user loses the right to continue the session.
     pub(super) standing: Option<Standing>,
     pub(super) failed_sign_ons: u32,
     pub(super) pass: Pass,
@@ -38,7 +37,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Takes a connection, under TLS if it begins so.
+    /// Sets up an accepted connection, including the handshake for implicit TLS.
     pub(super) async fn open(
         stream: TcpStream,
         address: IpAddr,
@@ -73,7 +72,7 @@ impl Connection {
         })
     }
 
-    /// Brings the capabilities up to date: settings and mechanisms change.
+    /// Updates the capabilities, because settings and SASL mechanisms can change at any time.
     pub(super) fn refresh(&mut self) {
         let services = &self.context.services;
         let limit = services.directory.integer(key::SMTP_MAX_MESSAGE);
@@ -97,7 +96,7 @@ impl Connection {
         }
     }
 
-    /// From greeting to good bye.
+    /// Sends the greeting and handles commands until the connection ends.
     pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), Closed> {
         self.refresh();
         let capabilities = self.session.capabilities().text();
@@ -113,14 +112,14 @@ impl Connection {
         Ok(())
     }
 
-    /// Ends the connection.
+    /// Flushes pending output and closes the connection.
     pub(super) async fn close(&mut self) {
         let _ = self.out.flush().await;
         self.watch = None;
         self.out.wire.close().await;
     }
 
-    /// The next command; `None` if the connection is to be closed.
+    /// Reads the next command. Returns `None` if the connection must be closed.
     async fn command(&mut self, stop: &CancellationToken) -> Result<Option<RawCommand>, Closed> {
         let since = Instant::now();
         self.refresh();
@@ -173,7 +172,7 @@ impl Connection {
         }
     }
 
-    /// Says why; whether the connection goes on.
+    /// Tells the client why its command was rejected. Returns whether the connection stays open.
     fn refuse(&mut self, tag: Option<String>, refusal: Refusal, close: bool) -> bool {
         metrics::counter!("posthouse_imap_refused_commands_total").increment(1);
         let address = self.origin.address;
@@ -193,7 +192,7 @@ impl Connection {
         !close
     }
 
-    /// Says good bye to who may not go on.
+    /// Sends BYE to a user who may not continue the session.
     fn put_out(&mut self, cause: &Ended) {
         let account = self.session.mailbox().map(|mailbox| mailbox.0);
         tracing::info!(target: "security", ?account, cause = ?cause.to_string(), "IMAP session ended");
@@ -204,7 +203,7 @@ impl Connection {
         Duration::from_secs(self.context.services.directory.integer(key::SESSION_IDLE))
     }
 
-    /// Until when the client may be silent.
+    /// Returns the time by which the client must send more input.
     fn deadline(&self, since: Instant) -> Instant {
         let waits = &self.context.waits;
         if self.session.mailbox().is_none() {
@@ -213,13 +212,14 @@ impl Connection {
         if self.framer.has_begun() { Instant::now() + waits.within } else { since + self.idle() }
     }
 
-    /// When an idle client hears a word from us.
+    /// Returns the time of the next keepalive response, if the client is in IDLE.
     fn still_here(&self) -> Option<Instant> {
         let mailbox = self.session.mailbox().filter(|_| self.idling)?;
         Some(self.context.rounds.next(mailbox, Instant::now()))
     }
 
-    /// Waits for bytes; whether there are any. Otherwise the client has been told why not.
+    /// Waits for input or, in IDLE, for a folder change. Returns `false` if the connection must be
+    /// closed, in which case a BYE response has been written.
     pub(super) async fn wait(
         &mut self,
         since: Instant,
@@ -264,14 +264,15 @@ impl Connection {
                     return Ok(false);
                 }
             }
-            // what has changed is told with the next command, or at once in IDLE
+            // Changes are reported with the next command, or immediately during IDLE.
             if self.notice() && self.idling {
                 return Ok(true);
             }
         }
     }
 
-    /// Passes on what the hub says; whether the folder may have changed.
+    /// Passes a pending change notification to the session. Returns whether the selected folder may
+    /// have changed.
     pub(super) fn notice(&mut self) -> bool {
         let changed = self.watch.as_ref().is_some_and(Watch::take_changed);
         if changed {
@@ -280,7 +281,7 @@ impl Connection {
         changed
     }
 
-    /// The selected folder may be in the mailbox of somebody else.
+    /// Points the watch at the selected folder, which may be in another account's mailbox.
     fn follow_selection(&mut self) {
         let Some(watch) = &mut self.watch else { return };
         let (mailbox, folder) = self.session.selected().unzip();
@@ -292,7 +293,7 @@ impl Connection {
         }
     }
 
-    /// Does a command; whether the connection goes on.
+    /// Parses and executes a command. Returns whether the connection stays open.
     async fn answer(&mut self, raw: &RawCommand, stop: &CancellationToken) -> Result<bool, Closed> {
         let tagged = match codec::parse(raw) {
             Ok(tagged) => tagged,
@@ -336,7 +337,8 @@ impl Connection {
 
     async fn start_tls(&mut self) -> Result<bool, Closed> {
         if self.framer.has_begun() {
-            // a man in the middle may have put commands in front of the client's (RFC 9051 §6.2.1)
+            // A man in the middle may have injected plaintext commands ahead of the client's
+            // (RFC 9051 §6.2.1).
             let address = self.origin.address;
             tracing::warn!(target: "security", %address, "IMAP commands sent before TLS began");
             drop(self.out.writer.take());

@@ -1,4 +1,4 @@
-//! Wakes the sessions that an event concerns, and only those.
+//! Routes store events to the sessions that they affect, and wakes only those sessions.
 
 use std::{
     collections::HashMap,
@@ -15,21 +15,21 @@ use tokio::sync::{
     broadcast::{self, error::RecvError},
 };
 
-/// No folder has this number.
+/// A value that is never used as a folder id.
 const NOTHING: u64 = u64::MAX;
 
-/// What one session is told.
+/// The notification state of one session.
 pub(crate) struct Signal {
     folder: AtomicU64,
     changed: AtomicBool,
     notify: Notify,
 }
 
-/// All sessions by mailbox.
+/// The watching sessions, indexed by mailbox.
 #[derive(Default)]
 pub(crate) struct Hub(Mutex<HashMap<MailboxId, Vec<Arc<Signal>>>>);
 
-/// A session's place in the hub; given up when dropped.
+/// A session's registration with the notifier. Dropping it unregisters the session.
 pub(crate) struct Watch {
     hub: Arc<Hub>,
     mailbox: MailboxId,
@@ -37,7 +37,8 @@ pub(crate) struct Watch {
 }
 
 impl Hub {
-    /// Starts following the events. Ends when the hub is dropped or its source ends.
+    /// Spawns the task that routes the events. The task ends when the notifier is dropped or the
+    /// channel closes.
     pub(crate) fn start(events: broadcast::Receiver<Event>) -> Arc<Self> {
         let hub = Arc::new(Self::default());
         tokio::spawn(follow(Arc::downgrade(&hub), events, |hub, event| match event {
@@ -56,7 +57,7 @@ impl Hub {
         hub
     }
 
-    /// Watches a mailbox.
+    /// Registers a session for changes in a mailbox.
     pub(crate) fn watch(self: &Arc<Self>, mailbox: MailboxId) -> Watch {
         let signal = Arc::new(Signal {
             folder: AtomicU64::new(NOTHING),
@@ -81,7 +82,7 @@ impl Hub {
     }
 }
 
-/// Hands over events; `None` when some were missed.
+/// Passes each event to `on_event`, or `None` if the receiver lagged and missed events.
 async fn follow<E: Clone>(
     hub: Weak<Hub>,
     mut events: broadcast::Receiver<E>,
@@ -101,24 +102,23 @@ async fn follow<E: Clone>(
 }
 
 impl Watch {
-    /// Which mailbox is watched.
     pub(crate) fn mailbox(&self) -> MailboxId {
         self.mailbox
     }
 
-    /// Says which folder's changes are of interest; whether that is another one than before. What happened in it until now
-    /// has not been noticed.
+    /// Sets the folder to watch and returns whether it differs from the previous one. Earlier
+    /// changes in the new folder have not been recorded.
     pub(crate) fn folder(&self, folder: Option<FolderId>) -> bool {
         let folder = folder.map_or(NOTHING, |folder| folder.0);
         self.signal.folder.swap(folder, Ordering::SeqCst) != folder
     }
 
-    /// Whether the folder may have changed since this was last asked.
+    /// Returns whether the folder may have changed since the last call.
     pub(crate) fn take_changed(&self) -> bool {
         self.signal.changed.swap(false, Ordering::SeqCst)
     }
 
-    /// Returns when there may be something.
+    /// Waits until the folder may have changed.
     pub(crate) async fn notified(&self) {
         self.signal.notify.notified().await;
     }

@@ -1,4 +1,5 @@
-//! IDLE (RFC 2177): changes are told as they happen, and every few minutes that there are none.
+//! IDLE (RFC 2177): reports changes as they happen and sends a keepalive response every few
+//! minutes.
 
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 use super::connection::Connection;
 use crate::{codec::limits, session::Closed};
 
-/// When clients in IDLE hear that we are still here: all devices of one user at the same time, so that a phone wakes up once, and
-/// each user at another time.
+/// Schedules the keepalive responses of IDLE. All connections of a user receive them at the same
+/// time, so that a phone wakes only once. Different users are spread across the interval.
 pub(crate) struct Rounds {
     began: Instant,
     every: Duration,
@@ -21,7 +22,7 @@ impl Rounds {
         Self { began: Instant::now(), every }
     }
 
-    /// The next time after `now`.
+    /// Returns the time of the first keepalive after `now`.
     pub(crate) fn next(&self, mailbox: MailboxId, now: Instant) -> Instant {
         let every = self.every.as_millis().max(1);
         let turn = mailbox.0.as_u128() % every;
@@ -32,7 +33,7 @@ impl Rounds {
 }
 
 impl Connection {
-    /// Tells changes until the client says DONE; whether the connection goes on.
+    /// Reports changes until the client sends DONE. Returns whether the connection stays open.
     pub(super) async fn idle_until_done(
         &mut self,
         tag: &str,
@@ -50,7 +51,8 @@ impl Connection {
         Ok(true)
     }
 
-    /// Whether it was DONE that came; `None` at the end of the connection.
+    /// Reports changes until a line arrives, and returns whether that line is DONE. Returns `None`
+    /// if the connection must be closed.
     async fn until_done(&mut self, stop: &CancellationToken) -> Result<Option<bool>, Closed> {
         let since = Instant::now();
         loop {
@@ -86,7 +88,7 @@ mod tests {
         {
             assert_eq!(rounds.next(user(number), at(now)), at(next), "{number} {now}");
         }
-        // random ids are spread evenly
+        // Random ids are spread evenly across the interval.
         let mut ids = std::iter::successors(Some(1u128), |id| {
             Some(id.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645).wrapping_add(99))
         });

@@ -1,4 +1,4 @@
-//! The session's way to the store.
+//! Connects a session to the store and the directory.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,10 +10,11 @@ use posthouse_store::{Actor, Deed, MailboxId, Request, Response, StoreError};
 use super::Context;
 use crate::session::Port;
 
-/// How long a store is waited for that a session can do without: longer than it takes to elect a leader.
+/// The timeout for store requests that a session can do without. It is longer than a leader
+/// election takes.
 const BRIEFLY: Duration = Duration::from_secs(3);
 
-/// Asks whoever leads the store; a new leader is waited for.
+/// Sends requests to the leader of the store, and waits for a new leader if there is none.
 pub(crate) struct StorePort(Arc<Context>, Mutex<Actor>);
 
 impl StorePort {
@@ -21,7 +22,8 @@ impl StorePort {
         Self(context, Mutex::default())
     }
 
-    /// Who stands in the trail from now on. Programs say their name before or after that.
+    /// Sets the actor that the audit log records from now on. The client name is preserved, because
+    /// ID can come before or after login.
     pub(crate) fn acts_for(&self, actor: Actor) {
         let mut known = self.1.lock();
         *known = Actor { program: std::mem::take(&mut known.program), ..actor };

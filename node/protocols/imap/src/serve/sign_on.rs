@@ -1,4 +1,4 @@
-//! LOGIN and AUTHENTICATE: carries messages between the client and `auth`.
+//! LOGIN and AUTHENTICATE: relays the exchange between the client and the authenticator.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use posthouse_auth::{Exchange, Identity, Reason, Step};
@@ -13,18 +13,19 @@ use crate::{
     session::{Closed, Fail, Port as _, SignOn},
 };
 
-/// How an exchange ended.
+/// The outcome of an authentication attempt.
 enum End {
     SignedOn(Box<Identity>),
     Refused(Reason),
-    /// The client gave up or sent something that is no answer.
+    /// The client cancelled the exchange or sent a malformed response.
     Broken(&'static str),
-    /// The connection is to be closed.
+    /// The connection must be closed.
     Closed,
 }
 
 impl Connection {
-    /// Signs on and answers `tag`; whether the connection goes on.
+    /// Authenticates the client and sends the tagged response. Returns whether the connection stays
+    /// open.
     pub(super) async fn sign_on(
         &mut self,
         tag: &str,
@@ -64,7 +65,7 @@ impl Connection {
         stop: &CancellationToken,
     ) -> Result<End, Closed> {
         let mut line = match initial {
-            // RFC 4959: = is the empty response
+            // `=` denotes an empty initial response (RFC 4959).
             Some(initial) if initial == b"=" => Vec::new(),
             Some(initial) => initial,
             None => {
@@ -90,7 +91,8 @@ impl Connection {
                     return Ok(End::SignedOn(Box::new(identity)));
                 }
                 Step::Done { identity, last: Some(last) } => {
-                    // IMAP has no data with success: a challenge with an empty answer
+                    // IMAP cannot send additional data with success, so the data goes in a final
+                    // challenge that requires an empty response.
                     return Ok(match self.challenge(&last, stop).await? {
                         Some(answer) if answer.is_empty() => End::SignedOn(Box::new(identity)),
                         Some(_) => End::Broken("an empty answer is expected"),
@@ -105,7 +107,8 @@ impl Connection {
         }
     }
 
-    /// Sends a challenge and reads the answer, still in base64; `None` if the connection ends.
+    /// Sends a challenge and returns the client's response, still in base64. Returns `None` if the
+    /// connection must be closed.
     async fn challenge(
         &mut self,
         challenge: &[u8],
@@ -162,7 +165,7 @@ impl Connection {
         Ok(true)
     }
 
-    /// Sees to it that the mailbox is there.
+    /// Creates the user's mailbox if it does not exist yet.
     async fn provide(&mut self, mailbox: MailboxId, identity: &Identity) -> Result<(), Fail> {
         let later = |answer| match answer {
             Response::Refused(refusal) => Fail::from(refusal),

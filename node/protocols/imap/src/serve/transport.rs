@@ -1,4 +1,4 @@
-//! One connection's bytes: in clear, under TLS, compressed (RFC 4978).
+//! The byte stream of a connection: plaintext or TLS, with optional compression (RFC 4978).
 
 use std::{net::IpAddr, time::Duration};
 
@@ -16,9 +16,11 @@ use crate::{
     session::{Closed, Wire},
 };
 
-/// Bytes read at once, and decompressed at once: a bomb grows no further than this.
+/// The maximum number of bytes that are read or decompressed at once. This bounds the effect of a
+/// decompression bomb.
 const READ: usize = 8 * 1024;
-/// At the end, unread bytes are taken for so long, so that the client sees our last line.
+/// The time for which unread input is drained on close, so that the client receives the last
+/// response.
 const LINGER: Duration = Duration::from_secs(2);
 const LINGER_BYTES: usize = 1 << 20;
 
@@ -28,17 +30,16 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 struct Deflate {
     compress: Compress,
     decompress: Decompress,
-    /// Read but not yet decompressed.
+    /// Input that has been read but not yet decompressed.
     raw: BytesMut,
-    /// Decompressed output may be waiting within the decompressor.
+    /// Whether the decompressor may still hold output.
     more: bool,
 }
 
-/// A connection.
 pub(crate) struct Transport {
     io: Option<Box<dyn Io>>,
     deflate: Option<Box<Deflate>>,
-    /// Read while we looked whether the client is still there.
+    /// Input that was read while checking whether the client is still connected.
     ahead: BytesMut,
     waits: limits::Waits,
 }
@@ -52,7 +53,7 @@ impl Transport {
         self.io.as_mut().ok_or(Closed)
     }
 
-    /// Appends some bytes to `into`. Loses nothing when dropped.
+    /// Reads some bytes and appends them to `into`. This method is cancel safe.
     pub(crate) async fn read(&mut self, into: &mut BytesMut) -> Result<(), Closed> {
         let io = self.io.as_mut().ok_or(Closed)?;
         let ahead = self.ahead.split();
@@ -78,7 +79,8 @@ impl Transport {
         }
     }
 
-    /// The TLS handshake. Everything in clear that was read before must have been used.
+    /// Performs the TLS handshake. The caller must have consumed all plaintext input that was read
+    /// before.
     pub(crate) async fn start_tls(
         &mut self,
         tls: &ServerTls,
@@ -94,7 +96,7 @@ impl Transport {
         }
     }
 
-    /// Compresses from here on, in both directions.
+    /// Enables compression in both directions.
     pub(crate) fn start_deflate(&mut self) {
         self.deflate = Some(Box::new(Deflate {
             compress: Compress::new(Compression::default(), false),
@@ -104,7 +106,7 @@ impl Transport {
         }));
     }
 
-    /// Ends the connection so that what was sent arrives.
+    /// Closes the connection gracefully, so that the client receives all output.
     pub(crate) async fn close(&mut self) {
         let Some(mut io) = self.io.take() else { return };
         let end = async {
@@ -122,7 +124,7 @@ impl Transport {
     }
 }
 
-/// Lets a buffer take at most so many bytes.
+/// Limits how many bytes a buffer accepts.
 trait LimitTo {
     fn limit_to(&mut self, most: usize) -> bytes::buf::Limit<&mut BytesMut>;
 }
@@ -134,7 +136,7 @@ impl LimitTo for BytesMut {
 }
 
 impl Deflate {
-    /// Decompresses at most [`READ`] bytes; whether there were any.
+    /// Decompresses at most [`READ_CHUNK`] bytes and returns whether any were produced.
     fn inflate(&mut self, into: &mut BytesMut) -> Result<bool, Closed> {
         let mut out = [0; READ];
         let (before_in, before_out) = (self.decompress.total_in(), self.decompress.total_out());
@@ -150,7 +152,7 @@ impl Deflate {
         self.more = made == READ;
         match status {
             Status::StreamEnd => Err(Closed),
-            // what is left makes no sense without more input
+            // The decompressor makes no progress although more than a chunk of input is buffered.
             Status::BufError if made == 0 && used == 0 && self.raw.len() > READ => Err(Closed),
             _ => Ok(made > 0),
         }
@@ -187,7 +189,7 @@ impl Wire for Transport {
         match timeout(wait, write).await {
             Ok(Ok(())) => Ok(()),
             _ => {
-                // nothing that could follow would make sense to the client
+                // After a partial write, the client could not parse any further output.
                 self.io = None;
                 Err(Closed)
             }
@@ -197,7 +199,7 @@ impl Wire for Transport {
     async fn is_gone(&mut self) -> bool {
         let Some(io) = &mut self.io else { return true };
         if !self.ahead.is_empty() {
-            // whoever sends commands waits for the answers
+            // A client that has sent further commands is waiting for the responses.
             return false;
         }
         self.ahead.reserve(READ);

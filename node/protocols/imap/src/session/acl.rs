@@ -1,4 +1,5 @@
-//! GETACL, SETACL, DELETEACL, LISTRIGHTS, MYRIGHTS (RFC 4314), and the rights that new folders begin with.
+//! GETACL, SETACL, DELETEACL, LISTRIGHTS and MYRIGHTS (RFC 4314), and the initial rights of new
+//! folders.
 
 use posthouse_directory::{Access, AccountId, Actor, Change, Directory, Share};
 use posthouse_store::{Folder, PUBLIC_FOLDERS};
@@ -18,7 +19,7 @@ impl<P: Port> Session<P> {
         directory.ok_or(Fail::no(Code::Cannot, "folders are shared once all nodes are updated"))
     }
 
-    /// Changes the directory in the name of who has signed on.
+    /// Applies changes to the directory on behalf of the authenticated user.
     pub(super) async fn change(&self, changes: Vec<Change>) -> Result<(), Fail> {
         if changes.is_empty() {
             return Ok(());
@@ -62,7 +63,8 @@ impl<P: Port> Session<P> {
         Ok(Reply::ok())
     }
 
-    /// The owner, then all with whom the folder is shared, each with his identifier.
+    /// Returns the ACL of a folder with the identifier of each entry: first the owner, then
+    /// everyone with whom the folder is shared.
     fn entries(&self, found: &Open) -> Result<Vec<(AccountId, String, Access)>, Fail> {
         let (directory, owner) = (self.directory()?, found.spot.owner());
         let shares = directory.share(owner, found.folder.id.0).into_iter();
@@ -72,7 +74,8 @@ impl<P: Port> Session<P> {
         Ok(all.filter_map(named).collect())
     }
 
-    /// Who is on the list under this identifier, or else whom the address book shows so.
+    /// Resolves an identifier to an account, first against the folder's ACL and then against the
+    /// address book.
     fn identified(&self, found: &Open, who: &str) -> Result<AccountId, Fail> {
         let mut entries = self.entries(found)?.into_iter();
         if let Some((id, ..)) = entries.find(|(_, name, _)| name.eq_ignore_ascii_case(who)) {
@@ -112,7 +115,8 @@ impl<P: Port> Session<P> {
         Ok(Reply::text(&format!("the rights are \"{}\"", letters(after))))
     }
 
-    /// The folder whose rights a new one gets, if anything in its mailbox is shared.
+    /// Returns the folder from which a new folder inherits its rights, if anything in the mailbox
+    /// is shared.
     pub(super) async fn inherits_from(&self, spot: &Spot) -> Result<Option<Folder>, Fail> {
         let shares = self.port.directory().map(|all| all.shares_of(spot.owner()));
         match shares.is_some_and(|shares| !shares.is_empty()) {
@@ -121,7 +125,8 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// Those of these folders that lie below the parent were just made: they get their first rights.
+    /// Grants the initial rights to those folders in `names` that are below the parent, which are
+    /// the newly created ones.
     pub(super) async fn inherit(
         &self,
         spot: &Spot,

@@ -1,4 +1,5 @@
-//! COPY and MOVE into another mailbox, which may be in another store: the messages are read here and appended there.
+//! COPY and MOVE into another mailbox, which may be in another store. Messages are read from the
+//! source and appended to the target.
 
 use posthouse_directory::AccountId;
 use posthouse_store::{Item, Message, NewItem, Parts, Refusal, Request, Response, Uid};
@@ -6,20 +7,22 @@ use posthouse_store::{Item, Message, NewItem, Parts, Refusal, Request, Response,
 use super::{Fail, Port, Session, answered, mounts::Spot};
 use crate::codec::Ranges;
 
-/// Bytes that are held at once; a larger message goes alone.
+/// The number of message bytes at which a batch is complete. A message is never split, so a batch
+/// can exceed this size.
 const PORTION_BYTES: usize = 8 << 20;
 
-/// What has arrived.
+/// The messages that have reached the target folder.
 #[derive(Default)]
 pub(super) struct Carried {
     pub(super) uid_validity: u32,
-    /// Source uid, target uid.
+    /// Pairs of source UID and target UID.
     pub(super) uids: Vec<(Uid, Uid)>,
 }
 
 impl<P: Port> Session<P> {
-    /// A message that moves goes here only after it is there: a failure in between leaves it in both places, never in none. A COPY that
-    /// fails is taken back (RFC 9051 §6.4.7).
+    /// Copies or moves messages to another mailbox. MOVE removes a message from the source only
+    /// after the target has it, so a failure can duplicate a message but never lose it. A failed
+    /// COPY is rolled back (RFC 9051 §6.4.7).
     pub(super) async fn carry(
         &mut self,
         uids: Ranges,
@@ -73,7 +76,7 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    /// For the trail of another mailbox.
+    /// Describes a folder for the audit log of another mailbox.
     fn in_words(&self, folder: &Spot) -> String {
         let owner = self.port.directory().and_then(|directory| {
             directory.address_of(&*directory.account(AccountId(folder.mailbox.0))?)
@@ -81,7 +84,8 @@ impl<P: Port> Session<P> {
         owner.map_or_else(|| folder.name.clone(), |owner| format!("{} ({owner})", folder.name))
     }
 
-    /// The next messages with their uids. Those that have gone meanwhile are left out.
+    /// Reads the next batch of messages with their UIDs, skipping messages that have been expunged
+    /// in the meantime.
     async fn portion(
         &mut self,
         items: &mut (impl Iterator<Item = Item> + Send),

@@ -1,4 +1,5 @@
-//! What members do in a shared mailbox is written down there for the others.
+//! Records the actions of the members of a shared mailbox in that mailbox, where the other members
+//! can read them.
 
 use posthouse_mime::decode_words;
 use posthouse_store::{Deed, FlagChange, Flags, Item, MailboxId, Parts, Structure};
@@ -6,7 +7,7 @@ use posthouse_store::{Deed, FlagChange, Flags, Item, MailboxId, Parts, Structure
 use super::{Fail, Port, Session};
 use crate::codec::Ranges;
 
-/// What a program says by setting a flag.
+/// A flag by which a client indicates an action that is recorded.
 #[derive(Clone, Copy)]
 enum Mark {
     Answered,
@@ -42,7 +43,8 @@ fn deed(what: &str, items: &[&Item], count: u64) -> Deed {
 }
 
 impl<P: Port> Session<P> {
-    /// The first of these messages, if the selected folder is one of a shared mailbox.
+    /// Returns the first few of these messages if the selected folder is in a shared mailbox, and
+    /// nothing otherwise.
     async fn named_in_deeds(&mut self, uids: &Ranges) -> Result<Vec<Item>, Fail> {
         let (mailbox, _) = self.place()?;
         if uids.is_empty() || !self.is_shared_mailbox(mailbox) {
@@ -52,7 +54,7 @@ impl<P: Port> Session<P> {
         Ok(self.items(first, Parts { structure: true }, 0).await?.0)
     }
 
-    /// What is to be written down once these messages are gone from the selected folder.
+    /// Builds the entry to record after these messages have left the selected folder.
     pub(super) async fn deed_of_move(
         &mut self,
         uids: &Ranges,
@@ -62,7 +64,8 @@ impl<P: Port> Session<P> {
         Ok((!items.is_empty()).then(|| deed(what, &items.iter().collect::<Vec<_>>(), uids.count())))
     }
 
-    /// The same once they have these flags. Reading is nothing to tell.
+    /// Builds the entries to record after these flags have been stored. Reading a message is not
+    /// recorded.
     pub(super) async fn deeds_of_flags(
         &mut self,
         uids: &Ranges,
@@ -84,7 +87,8 @@ impl<P: Port> Session<P> {
         Ok(marks.into_iter().filter_map(of_mark).collect())
     }
 
-    /// Writes it down in the name of who has signed on, if the mailbox is a shared one.
+    /// Records an entry under the name of the authenticated user, if the mailbox is a shared
+    /// mailbox.
     pub(super) async fn note(&self, mailbox: MailboxId, deed: Deed) {
         let directory = self.port.directory().filter(|_| self.is_shared_mailbox(mailbox));
         let Some((directory, person)) = directory.zip(self.person().ok()) else { return };

@@ -1,4 +1,4 @@
-//! FETCH.
+//! The FETCH command.
 
 use std::fmt::Write as _;
 
@@ -11,14 +11,15 @@ use crate::codec::{
     Code, Fetch, FetchItem, Partial, Ranges, Section, SectionText, SequenceSet, date, structure,
 };
 
-/// Items that are read at once without and with their structure.
+/// The number of items that are loaded in one batch when their MIME structure is not needed.
 const BATCH: u32 = 500;
 const BATCH_STRUCTURE: u32 = 50;
-/// Messages that are read ahead while one is sent, unless one of them has more bytes than this.
+/// The number of messages that are prefetched while one is sent. Prefetching is disabled for a
+/// batch that contains a message larger than [`MAX_PREFETCH_MESSAGE_SIZE`].
 const AHEAD: usize = 8;
 const AHEAD_BYTES: u32 = 256 * 1024;
 
-/// What an item that needs the message comes to.
+/// The value of a data item that needs the message content.
 enum Value {
     Nil,
     Bytes(Bytes),
@@ -63,7 +64,7 @@ const fn is_binary(item: &FetchItem) -> bool {
     matches!(item, FetchItem::Binary { .. } | FetchItem::BinarySize { .. })
 }
 
-/// The section that an item means, if it means one.
+/// Returns the section that a data item refers to, if any.
 fn as_section(item: &FetchItem) -> Option<(Section, Option<Partial>)> {
     let whole = |text| Some((Section { part: Vec::new(), text }, None));
     match item {
@@ -113,7 +114,8 @@ impl<P: Port> Session<P> {
         problem.map_or_else(|| Ok(Reply::ok()), Err)
     }
 
-    /// Sends items; returns why some of them were left out.
+    /// Sends the FETCH responses for a batch. If messages had to be skipped, returns the last
+    /// error.
     async fn fetch_items<W: Wire>(
         &self,
         plan: &Plan,
@@ -148,7 +150,8 @@ impl<P: Port> Session<P> {
         Ok(problem)
     }
 
-    /// The bytes of a message, if they are needed; `None` too if it has gone meanwhile.
+    /// Loads the content of a message. Returns `None` if the content is not needed or the message
+    /// has been expunged in the meantime.
     async fn message(&self, plan: &Plan, item: &Item) -> Result<Option<Bytes>, Fail> {
         if !plan.needs_body {
             return Ok(None);
@@ -162,7 +165,7 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// RFC 7162 §3.2.6.
+    /// Sends VANISHED (EARLIER) for the VANISHED modifier (RFC 7162 §3.2.6).
     async fn tell_vanished<W: Wire>(
         &mut self,
         set: &SequenceSet,
@@ -171,7 +174,8 @@ impl<P: Port> Session<P> {
     ) -> Result<(), Fail> {
         let vanished = self.changes_since(since).await?.vanished;
         let wanted = set.resolve(u32::MAX).unwrap_or_default();
-        // those that the client has not been told of come when changes are told
+        // Messages that the client still believes to exist are reported with the next mailbox
+        // update instead.
         let numbering = self.number().await?.uids();
         let gone = vanished.intersect(&wanted).subtract(numbering);
         if !gone.is_empty() {
@@ -180,7 +184,8 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    /// Sets \Seen where the client reads a message; returns the uids that got it.
+    /// Sets \Seen if the command reads the messages without PEEK. Returns the UIDs whose flags
+    /// changed.
     async fn set_seen(&mut self, plan: &Plan, items: &mut [Item]) -> Result<Ranges, Fail> {
         if !plan.sets_seen || self.view()?.read_only {
             return Ok(Ranges::default());
@@ -201,7 +206,7 @@ impl<P: Port> Session<P> {
         };
         let changed = match self.ask(request).await {
             Ok(Response::Flagged { changed, .. }) => changed,
-            // a full disk, or no majority: what is there can be read all the same
+            // Messages remain readable when the disk is full or the store has no quorum.
             Err(Fail::No(_, cause)) => {
                 tracing::warn!(target: "warning", %cause, "a message that is being read cannot be marked as read");
                 return Ok(Ranges::default());
@@ -261,7 +266,7 @@ impl<P: Port> Session<P> {
     }
 }
 
-/// The values that need the message, in order.
+/// Computes the values that need the message content, in the requested order.
 fn values(plan: &Plan, message: &Bytes, structure: Option<&Structure>) -> Result<Vec<Value>, Fail> {
     let mut values = Vec::new();
     for wanted in &plan.items {
@@ -346,7 +351,7 @@ fn write_simple<W: Wire>(
     }
 }
 
-/// How an item is named in the response (RFC 9051 `msg-att-static`).
+/// Returns the name of a data item in the response (RFC 9051 `msg-att-static`).
 fn label(item: &FetchItem) -> String {
     let dotted = |part: &[u32]| part.iter().map(u32::to_string).collect::<Vec<_>>().join(".");
     match item {
@@ -383,8 +388,8 @@ fn section_text(text: &SectionText) -> String {
         SectionText::HeaderFields { names, not } => {
             let fields = names.iter().map(|name| {
                 let plain = name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-                // no header field has another name; what else was asked for is quoted, without what
-                // would end the quotes
+                // Ordinary field names are sent as atoms. Any other name is quoted, and characters
+                // that would end the quoted string are replaced.
                 if plain && !name.is_empty() {
                     name.clone()
                 } else {

@@ -1,14 +1,14 @@
-//! Flags by name, and STORE.
+//! Flag parsing and the STORE command.
 
 use posthouse_store::{Flags, Item, ModSeq, Parts, Request, Response};
 
 use super::{Fail, Out, Port, Reply, Session, Wire};
 use crate::codec::{Code, Ranges, SequenceSet, StoreFlags, Writer, limits};
 
-/// Items whose flags are changed in one step.
+/// The number of messages whose flags are changed in one store request.
 const STEP: u32 = 5_000;
 
-/// Flags from their names. \Recent is left out: it cannot be set.
+/// Parses flag names. \Recent is ignored, because clients cannot set it.
 pub(super) fn parse(names: &[String]) -> Result<Flags, Fail> {
     let mut flags = Flags::default();
     for name in names {
@@ -77,7 +77,8 @@ impl<P: Port> Session<P> {
             out.flush_full().await?;
         }
         if !store.silent {
-            // the client is told the flags of the others too (RFC 9051 §6.4.6)
+            // The client also receives the flags of the messages that did not change
+            // (RFC 9051 §6.4.6).
             let told: Ranges = changed.iter().map(|item| item.uid).collect();
             let mut others = uids.subtract(&told).subtract(&conflicting);
             while !others.is_empty() {
@@ -92,8 +93,9 @@ impl<P: Port> Session<P> {
         Ok(conflicting)
     }
 
-    /// What the client has just asked for it need not hear, but what others have changed before: first only items are
-    /// changed of which it knows everything, then the rest, with all their flags in the answer.
+    /// Executes STORE with `.SILENT`. The client's own change is not reported, but earlier changes
+    /// by other sessions must be. Messages whose state the client knows are therefore changed first
+    /// and silently. The rest are changed afterwards and reported with all their flags.
     async fn store_silently<W: Wire>(
         &mut self,
         uids: &Ranges,
@@ -127,7 +129,8 @@ impl<P: Port> Session<P> {
         Ok(Ranges::default())
     }
 
-    /// Changes flags; the items that have others now, and those that were changed after `since`.
+    /// Changes flags in the store. Returns the items that changed, and the UIDs that were skipped
+    /// because they were modified after `since`.
     async fn set_flags(
         &mut self,
         uids: &Ranges,
@@ -156,7 +159,7 @@ impl<P: Port> Session<P> {
         Ok((changed, conflicting.into()))
     }
 
-    /// FLAGS and PERMANENTFLAGS with the keywords that are in use (RFC 9051 §7.3.5).
+    /// Sends FLAGS and PERMANENTFLAGS with the keywords that are in use (RFC 9051 §7.3.5).
     pub(super) fn tell_keywords<W: Wire>(&mut self, out: &mut Out<W>) -> Result<(), Fail> {
         let view = self.view()?;
         let mut flags = Writer::all_system_flags();
@@ -174,7 +177,8 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    /// Before an item with a keyword that the client has not heard of.
+    /// Sends FLAGS again if the item has a keyword that is new to the client. This must precede the
+    /// response for the item.
     pub(super) fn tell_new_keywords<W: Wire>(
         &mut self,
         item: &Item,
@@ -203,7 +207,7 @@ impl<P: Port> Session<P> {
         self.tell_new_keywords(item, out)?;
         let seq = self.view()?.numbering.as_ref().and_then(|numbering| numbering.seq(item.uid));
         if let (true, Some(seq)) = (self.enabled.condstore, seq) {
-            // RFC 7162 §3.1.3
+            // With CONDSTORE, even a silent STORE reports the new modseq (RFC 7162 §3.1.3).
             let (uid, modseq) = (item.uid, item.modseq);
             out.writer.untagged(format_args!("{seq} FETCH (UID {uid} MODSEQ ({modseq}))"));
         }

@@ -1,4 +1,4 @@
-//! CREATE, DELETE, RENAME, SUBSCRIBE, APPEND, quotas.
+//! The CREATE, DELETE, RENAME, SUBSCRIBE and APPEND commands, and the quota commands.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -15,7 +15,7 @@ impl<P: Port> Session<P> {
     pub(super) async fn create(&mut self, sent: &str, purpose: FolderUse) -> Result<Reply, Fail> {
         let spot = self.reach_new(sent).await?;
         let parent = self.inherits_from(&spot).await?;
-        // where somebody's sent mail goes is not for others to say
+        // Only the owner may assign special uses, such as the folder for sent mail.
         let purpose = if spot.is_own() { purpose } else { FolderUse::None };
         let (mailbox, name) = (spot.mailbox, spot.name.clone());
         self.ask(Request::CreateFolder { mailbox, name, purpose }).await?;
@@ -33,7 +33,7 @@ impl<P: Port> Session<P> {
             Response::Refused(refusal) => return Err(refusal.into()),
             _ => {}
         }
-        // no folder gets its number again: rights that stay behind give nothing
+        // Folder ids are never reused, so rights that remain after a failure here grant nothing.
         let shares = self.port.directory().map(|all| all.unshare(spot.owner(), folder.id.0));
         let _ = self.change(shares.unwrap_or_default()).await;
         self.note_folder(mailbox, format!("Removed the folder {}", spot.name)).await;
@@ -56,7 +56,7 @@ impl<P: Port> Session<P> {
         let parent = self.inherits_from(&to).await?;
         self.ask(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() }).await?;
         self.note_folder(mailbox, what).await;
-        // it keeps its own rights; folders above it may be new
+        // The folder keeps its own rights, but its ancestors may be new.
         self.inherit(&to, above(&to.name).collect(), parent.as_ref()).await
     }
 
@@ -64,7 +64,8 @@ impl<P: Port> Session<P> {
         self.note(mailbox, Deed { what, ..Deed::default() }).await;
     }
 
-    /// Folders of others are subscribed until somebody says otherwise, each viewer for himself.
+    /// Changes the subscription to a shared folder. Shared folders are subscribed by default, and
+    /// each user has separate subscriptions.
     async fn subscribe_mounted(&self, sent: &str, subscribed: bool) -> Result<Reply, Fail> {
         let found = match self.open(sent).await {
             Err(Fail::No(Some(Code::NonExistent), _)) if !subscribed => return Ok(Reply::ok()),
@@ -132,7 +133,7 @@ impl<P: Port> Session<P> {
         };
         let mut resources = Vec::new();
         if let Some(limit) = quota.bytes {
-            // in units of 1,024 bytes
+            // STORAGE is measured in units of 1,024 bytes.
             resources.push(format!("STORAGE {} {}", usage.bytes.div_ceil(1024), limit / 1024));
         }
         if let Some(limit) = quota.items {
@@ -150,7 +151,7 @@ impl<P: Port> Session<P> {
         let found = self.open(sent).await?;
         out.writer.text("* QUOTAROOT ");
         out.writer.mailbox(&self.name(sent)?);
-        // how full the mailbox of somebody else is, is his business
+        // The quota usage of another account's mailbox is not disclosed.
         if !found.spot.is_own() {
             out.writer.text("\r\n");
             return Ok(Reply::ok());

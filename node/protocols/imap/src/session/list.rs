@@ -1,4 +1,4 @@
-//! LIST, LSUB, STATUS.
+//! The LIST, LSUB and STATUS commands.
 
 use std::collections::HashSet;
 
@@ -7,9 +7,11 @@ use posthouse_store::{Folder, Request, Response};
 use super::{Fail, Out, Port, Reply, Session, StatusItem, Wire, mounts::BETWEEN};
 use crate::codec::{Code, List, SPECIAL_USES, limits};
 
-/// Whether a name matches a pattern with `*` and `%` (RFC 9051 §6.3.9). Time is length × length.
+/// Returns whether a name matches a pattern with the wildcards `*` and `%` (RFC 9051 §6.3.9). The
+/// running time is proportional to the product of both lengths.
 fn matches(pattern: &[char], name: &str) -> bool {
-    // which prefixes of the pattern match the name so far
+    // `states[n]` is true if the first `n` characters of the pattern match the part of the name
+    // read so far.
     let mut states = vec![false; pattern.len() + 1];
     let close = |states: &mut [bool]| {
         for (at, c) in pattern.iter().enumerate() {
@@ -45,7 +47,9 @@ fn matches(pattern: &[char], name: &str) -> bool {
     states.last() == Some(&true)
 }
 
-/// `INBOX` at the start in any case; runs of `*` and of `/` are one, and a `/` at either end is nothing, as in names.
+/// Joins a reference and a pattern and normalises the result. A leading `INBOX` is
+/// case-insensitive, runs of `*` or `/` are collapsed, and a `/` at either end is dropped, as in
+/// mailbox names.
 fn pattern(reference: &str, pattern: &str) -> Vec<char> {
     let joined = format!("{reference}{pattern}");
     let joined = joined.trim_matches('/').to_owned();
@@ -61,7 +65,7 @@ fn pattern(reference: &str, pattern: &str) -> Vec<char> {
     chars
 }
 
-/// Everything that is above one of these names.
+/// Returns the names of all ancestors of these folders.
 fn parents<'a>(names: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
     let mut all = HashSet::new();
     for name in names {
@@ -70,7 +74,7 @@ fn parents<'a>(names: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
     all
 }
 
-/// Refuses what would take longer than other users should wait.
+/// Rejects a command whose pattern matching would take long enough to delay other users.
 fn bound(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Fail> {
     let names: usize = folders.iter().map(|folder| folder.name.len() + 1).sum();
     let chars: usize = patterns.iter().map(|pattern| pattern.len() + 1).sum();
@@ -80,7 +84,7 @@ fn bound(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Fail> {
     Ok(())
 }
 
-/// There is no such mailbox, only a subscription (RFC 9051 §7.3.1).
+/// The attribute of a mailbox that exists only as a subscription (RFC 9051 §7.3.1).
 const NON_EXISTENT: &str = "\\NonExistent";
 
 fn write_list<W: Wire>(attributes: &[&str], name: &str, child_subscribed: bool, out: &mut Out<W>) {
@@ -93,7 +97,8 @@ fn write_list<W: Wire>(attributes: &[&str], name: &str, child_subscribed: bool, 
 }
 
 impl<P: Port> Session<P> {
-    /// All folders, what is left of removed ones, and those of others.
+    /// Returns the user's folders, the remaining subscriptions of deleted folders, and shared
+    /// folders.
     async fn folders(&self) -> Result<Vec<Folder>, Fail> {
         let Response::Folders(mut folders) =
             self.ask(Request::Folders { mailbox: self.owner()? }).await?
@@ -163,7 +168,7 @@ impl<P: Port> Session<P> {
             }
             out.flush_full().await?;
         }
-        // those that are only there because of what was subscribed below them (RFC 5258 §3.5)
+        // List the names that appear only because they have subscribed descendants (RFC 5258 §3.5).
         let known: HashSet<&str> = folders.iter().map(|folder| folder.name.as_str()).collect();
         let mut missing: Vec<_> = above_subscribed.difference(&known).copied().collect();
         missing.sort_unstable();
@@ -183,7 +188,7 @@ impl<P: Port> Session<P> {
         let mut folders = self.folders().await?;
         folders.retain(|folder| folder.subscribed);
         bound(std::slice::from_ref(&pattern), &folders)?;
-        // with `%`, a parent stands for subscribed folders below it (RFC 3501 §6.3.9)
+        // With `%`, a parent is listed in place of its subscribed descendants (RFC 3501 §6.3.9).
         let own: HashSet<&str> = folders.iter().map(|folder| folder.name.as_str()).collect();
         let hidden = folders.iter().map(|folder| folder.name.as_str());
         let mut above: Vec<&str> = parents(hidden.filter(|name| !matches(&pattern, name)))
@@ -193,7 +198,7 @@ impl<P: Port> Session<P> {
         above.sort_unstable();
         let names = above.iter().map(|name| ("\\Noselect", *name));
         let own = folders.iter().filter(|folder| matches(&pattern, &folder.name)).map(|folder| {
-            // old clients know only the second word
+            // Older clients understand only \Noselect.
             let attributes = if folder.is_there() { "" } else { "\\NonExistent \\Noselect" };
             (attributes, folder.name.as_str())
         });

@@ -1,16 +1,17 @@
-//! FETCH of flags alone, which programs ask for of whole folders: from the store's memory straight into the answer.
+//! The fast path for a FETCH of flags only, which clients send for whole folders. Responses are
+//! written directly from the store's in-memory data.
 
 use posthouse_store::{Flags, MarkedItem, Request, Response};
 
 use super::{Fail, Out, Port, Session, Wire, view::Numbering};
 use crate::codec::{FetchItem, Ranges, Writer};
 
-/// Whether all of that is known without a look at the database.
+/// Returns whether all requested data items are available without a database read.
 pub(super) fn are_enough(items: &[FetchItem]) -> bool {
     items.iter().all(|item| matches!(item, FetchItem::Uid | FetchItem::Flags | FetchItem::ModSeq))
 }
 
-/// Flags as text. Neighbours have mostly the same.
+/// The most recently encoded flag list. Adjacent messages usually have the same flags.
 #[derive(Default)]
 struct Written {
     of: Option<(u8, u32)>,
@@ -31,7 +32,7 @@ impl Written {
 }
 
 impl<P: Port> Session<P> {
-    /// Sends flags, uids and modseqs of these items.
+    /// Sends the flags, UIDs and modseqs of these messages.
     pub(super) async fn fetch_marks<W: Wire>(
         &mut self,
         items: &[FetchItem],
@@ -44,7 +45,7 @@ impl<P: Port> Session<P> {
             let request = Request::Marks { mailbox, folder, uids: uids.clone().into() };
             let (marks, words, more) = match self.ask(request).await? {
                 Response::Marks { marks, words, more } => (marks, words, more),
-                // of an older node
+                // An older node responds with full items.
                 Response::Items { items, more } => {
                     let (marks, words) = from_items(items);
                     (marks, words.into(), more)

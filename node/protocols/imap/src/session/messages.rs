@@ -1,4 +1,4 @@
-//! COPY, MOVE, EXPUNGE.
+//! The COPY, MOVE and EXPUNGE commands.
 
 use posthouse_directory::Access;
 use posthouse_store::{Flags, FolderId, MailboxId, Query, Refusal, Request, Response, Uid};
@@ -6,14 +6,15 @@ use posthouse_store::{Flags, FolderId, MailboxId, Query, Refusal, Request, Respo
 use super::{Fail, Out, Port, Reply, Session, Wire, carry::Carried};
 use crate::codec::{Ranges, SequenceSet};
 
-/// Items that the store changes in one step.
+/// The number of items that the store changes in one request.
 const PORTION: u32 = Request::MAX_CHANGED as u32;
 
 fn follows(before: Uid, uid: Uid) -> bool {
     before.checked_add(1) == Some(uid)
 }
 
-/// Both sides of COPYUID as ranges that run in step (RFC 4315 §3).
+/// Formats the COPYUID response code, with source and target ranges that correspond one to one
+/// (RFC 4315 §3).
 fn copy_uid(uid_validity: u32, uids: &[(Uid, Uid)]) -> Option<String> {
     let (mut from, mut to) = (Vec::<(Uid, Uid)>::new(), Vec::<(Uid, Uid)>::new());
     for (source, target) in uids {
@@ -37,7 +38,7 @@ fn copy_uid(uid_validity: u32, uids: &[(Uid, Uid)]) -> Option<String> {
 }
 
 impl<P: Port> Session<P> {
-    /// Copies or moves; what COPYUID says of it.
+    /// Copies or moves messages and returns the COPYUID response code.
     async fn transfer(
         &mut self,
         uid: bool,
@@ -65,7 +66,7 @@ impl<P: Port> Session<P> {
         Ok(copy_uid(uid_validity, &uids))
     }
 
-    /// Within one mailbox, in portions that the store takes.
+    /// Copies or moves messages within one mailbox, in batches that the store accepts.
     async fn transfer_within(
         &mut self,
         uids: Ranges,
@@ -75,7 +76,7 @@ impl<P: Port> Session<P> {
         let (mailbox, folder) = self.place()?;
         let mut pieces = uids.pieces(PORTION);
         if pieces.is_empty() {
-            // the target is looked at all the same
+            // An empty request still verifies that the target folder exists.
             pieces.push(Ranges::default());
         }
         let mut all = Carried::default();
@@ -116,14 +117,15 @@ impl<P: Port> Session<P> {
         out: &mut Out<W>,
     ) -> Result<Reply, Fail> {
         self.writable()?;
-        // before the EXPUNGEs, so that the client can tell where they went (RFC 6851 §4.3)
+        // COPYUID precedes the EXPUNGE responses, so that the client knows where the messages went
+        // (RFC 6851 §4.3).
         if let Some(code) = self.transfer(uid, set, sent, true).await? {
             out.writer.untagged(format_args!("OK [{code}] moved"));
         }
         Ok(Reply::ok())
     }
 
-    /// Removes everything with \Deleted, in portions if it is much.
+    /// Expunges all messages with \Deleted, in batches if there are too many for one request.
     pub(super) async fn expunge_all(
         &mut self,
         mailbox: MailboxId,

@@ -1,6 +1,8 @@
-//! Folders of others among one's own (RFC 2342): what they are called here, and what may be done in them.
+//! Maps shared and public folders into the user's namespace (RFC 2342) and enforces access rights
+//! to them.
 //!
-//! What somebody may not read does not exist for him. Where he has a folder of such a name himself, the name means his own.
+//! A folder that the user may not read is treated as nonexistent. If the user has a personal folder
+//! with the same name, the name refers to the personal folder.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -13,35 +15,35 @@ use posthouse_store::{
 use super::{Fail, Port, Session};
 use crate::codec::Code;
 
-/// Above the folders of other users and of shared mailboxes.
+/// The namespace of the folders of other users and of shared mailboxes.
 pub(super) const SHARED: &str = "Shared";
-/// Id of a name that is only there because of what is below it.
+/// The folder id of a name that exists only as the ancestor of a shared folder.
 pub(super) const BETWEEN: FolderId = FolderId(0);
-/// Mailboxes that LIST asks at the same time.
+/// The number of mailboxes that LIST queries concurrently.
 const AT_ONCE: usize = 16;
 
-/// Whether a name lies below another one, and how it goes on there.
+/// Returns the rest of `name` if it is a descendant of `ancestor`.
 fn below<'a>(name: &'a str, above: &str) -> Option<&'a str> {
     name.strip_prefix(above)?.strip_prefix('/')
 }
 
-/// All names above one, the nearest first.
+/// Iterates over the ancestors of a name, nearest first.
 pub(super) fn above(name: &str) -> impl Iterator<Item = &str> {
     name.rmatch_indices('/').filter_map(|(at, _)| name.get(..at))
 }
 
-/// A mailbox of somebody else, as one user sees it.
+/// Another account's mailbox as it appears in one user's namespace.
 #[derive(Clone)]
 struct Mount {
     opened: Opened,
     owner: Arc<Account>,
-    /// Stands before the names of its folders; nothing for the public ones of the own domain.
+    /// The prefix of its folder names. It is empty for the public folders of the user's own domain.
     prefix: String,
 }
 
 impl Mount {
     fn of(directory: &Directory, viewer: &Account, opened: Opened) -> Option<Self> {
-        // rooms have no mail
+        // Rooms have no mail.
         let owner = directory.account(opened.owner).filter(|owner| owner.user().is_some())?;
         let name = owner.name.replace('/', "_");
         let prefix = match owner.domain == viewer.domain {
@@ -65,31 +67,31 @@ impl Mount {
     }
 }
 
-/// Where a name leads. There may be no folder.
+/// The mailbox and folder name that a client-supplied name resolves to. The folder may not exist.
 pub(super) struct Spot {
     pub(super) mailbox: MailboxId,
-    /// As the store knows it.
+    /// The folder name in the store.
     pub(super) name: String,
     mount: Option<Mount>,
 }
 
 impl Spot {
-    /// Whether it is in the session's own mailbox.
+    /// Returns whether the location is in the session's own mailbox.
     pub(super) fn is_own(&self) -> bool {
         self.mount.is_none()
     }
 
-    /// Whether it is among the public folders of a domain.
+    /// Returns whether the location is among the public folders of a domain.
     pub(super) fn is_public(&self) -> bool {
         self.mount.as_ref().is_some_and(|mount| mount.owner.is_public())
     }
 
-    /// The account whose mailbox it is in.
+    /// Returns the account that owns the mailbox.
     pub(super) fn owner(&self) -> AccountId {
         AccountId(self.mailbox.0)
     }
 
-    /// What the client calls a folder of this mailbox.
+    /// Returns the name by which the client knows a folder of this mailbox.
     pub(super) fn shown(&self, stored: &str) -> String {
         format!("{}{stored}", self.mount.as_ref().map_or("", |mount| &mount.prefix))
     }
@@ -98,13 +100,13 @@ impl Spot {
 /// A folder that the session may read.
 pub(super) struct Open {
     pub(super) spot: Spot,
-    /// With the name that the client knows.
+    /// The folder, under the name by which the client knows it.
     pub(super) folder: Folder,
     pub(super) access: Access,
 }
 
 impl Open {
-    /// Refuses who may not do so much.
+    /// Fails with NOPERM unless the user has at least this access level.
     pub(super) fn need(self, access: Access) -> Result<Self, Fail> {
         if self.access >= access { Ok(self) } else { Err(no_right()) }
     }
@@ -138,7 +140,7 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// Where a name leads that a folder has, or is to get.
+    /// Resolves the name of an existing folder or, with `is_new`, of a folder to be created.
     pub(super) async fn locate(&self, sent: &str, is_new: bool) -> Result<Spot, Fail> {
         let own = Spot { mailbox: self.owner()?, name: self.name(sent)?, mount: None };
         if [SHARED, PUBLIC_FOLDERS].iter().all(|root| below(&own.name, root).is_none()) {
@@ -150,7 +152,7 @@ impl<P: Port> Session<P> {
             Some(Spot { mailbox, name, mount: Some(mount) })
         };
         let Some(spot) = self.mounts().into_iter().find_map(within) else { return Ok(own) };
-        // for a new name the nearest folder above it decides
+        // For a new name, the nearest existing ancestor determines the mailbox.
         let nearest = std::iter::once(own.name.as_str()).chain(above(&own.name).filter(|_| is_new));
         let nearest: Vec<&str> = nearest.collect();
         for name in nearest {
@@ -164,7 +166,8 @@ impl<P: Port> Session<P> {
         Ok(spot)
     }
 
-    /// Whether the mailbox of somebody else has a folder that the client knows by this name.
+    /// Returns whether the other account's mailbox has a folder that is visible to the client under
+    /// this name.
     async fn is_seen(&self, spot: &Spot, shown: &str) -> Result<bool, Fail> {
         let Some(mount) = &spot.mount else { return Ok(false) };
         let Some(stored) = shown.strip_prefix(&mount.prefix) else { return Ok(false) };
@@ -172,7 +175,8 @@ impl<P: Port> Session<P> {
         Ok(folder.is_some_and(|folder| mount.access(&folder).is_some()))
     }
 
-    /// Refuses who does not manage all folders below one: they go where it goes.
+    /// Fails unless the user manages all descendants of the folder, because a rename moves them
+    /// too.
     pub(super) async fn need_all_below(&self, open: &Open) -> Result<(), Fail> {
         let Some(mount) = &open.spot.mount else { return Ok(()) };
         let Response::Folders(all) =
@@ -186,7 +190,8 @@ impl<P: Port> Session<P> {
         if all.all(|one| mount.access(one) == Some(Access::Own)) { Ok(()) } else { Err(no_right()) }
     }
 
-    /// Whether it is where a shared mailbox has who did what, or below it: nobody changes anything there.
+    /// Returns whether the folder is the audit folder of a shared mailbox or one of its
+    /// descendants. Those folders are read-only for everyone.
     fn is_journal(&self, mailbox: MailboxId, stored: &str) -> bool {
         (stored == Deed::FOLDER || below(stored, Deed::FOLDER).is_some())
             && self.is_shared_mailbox(mailbox)
@@ -209,12 +214,13 @@ impl<P: Port> Session<P> {
         Ok(Open { spot, folder, access })
     }
 
-    /// The folder of a name.
+    /// Resolves a name and looks up its folder.
     pub(super) async fn open(&self, sent: &str) -> Result<Open, Fail> {
         self.open_at(self.locate(sent, false).await?).await
     }
 
-    /// Where a name leads, if so much may be done there. For an own folder the store is not asked whether it is there.
+    /// Resolves a name and requires this access level. For a personal folder, the store is not
+    /// asked whether the folder exists.
     pub(super) async fn reach(&self, sent: &str, access: Access) -> Result<Spot, Fail> {
         let spot = self.locate(sent, false).await?;
         if spot.is_own() && !self.is_journal(spot.mailbox, &spot.name) {
@@ -223,7 +229,7 @@ impl<P: Port> Session<P> {
         Ok(self.open_at(spot).await?.need(access)?.spot)
     }
 
-    /// The nearest folder above a name.
+    /// Returns the nearest existing ancestor of a location.
     pub(super) async fn parent(&self, spot: &Spot) -> Result<Option<Folder>, Fail> {
         for name in above(&spot.name) {
             if let Some(folder) = self.folder_named(spot.mailbox, name).await? {
@@ -233,7 +239,8 @@ impl<P: Port> Session<P> {
         Ok(None)
     }
 
-    /// Where a name leads, if a folder may get it: among those of others, only below one that the user manages (RFC 4314 §4).
+    /// Resolves the name of a folder to be created. In another account's mailbox, the user must
+    /// manage the parent folder (RFC 4314 §4).
     pub(super) async fn reach_new(&self, sent: &str) -> Result<Spot, Fail> {
         let spot = self.locate(sent, true).await?;
         if self.is_journal(spot.mailbox, &spot.name) {
@@ -244,7 +251,8 @@ impl<P: Port> Session<P> {
         if mount.opened.access(parent) == Some(Access::Own) { Ok(spot) } else { Err(no_right()) }
     }
 
-    /// Rights can be taken while a folder is selected.
+    /// Checks the rights to the selected folder again, because they can be revoked while it is
+    /// selected.
     pub(super) fn check_rights(&mut self) -> Result<(), Fail> {
         let (Some(own), Some(view)) = (self.mailbox, &mut self.selected) else { return Ok(()) };
         let Some(directory) = self.port.directory().filter(|_| view.mailbox != own) else {
@@ -259,7 +267,8 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// Adds the folders of others to the own ones, and the names above them. A store that does not answer keeps nobody from his own mail.
+    /// Appends the shared folders and their ancestor names to the user's folders. Stores that do
+    /// not respond are skipped, so that they cannot block access to the user's own mail.
     pub(super) async fn add_mounted(&self, folders: &mut Vec<Folder>) {
         let ask = async |mount: Mount| {
             let request = Request::Folders { mailbox: MailboxId(mount.owner.id.0) };
@@ -272,7 +281,8 @@ impl<P: Port> Session<P> {
             let seen = all.into_iter().filter(|folder| mount.access(folder).is_some());
             mounted.extend(seen.map(|folder| Folder {
                 name: format!("{}{}", mount.prefix, folder.name),
-                // programs would keep their own drafts and sent mail there
+                // Special uses are hidden, because clients would otherwise store their own drafts
+                // and sent mail in these folders.
                 purpose: FolderUse::None,
                 subscribed: mount.opened.is_subscribed(folder.id.0),
                 ..folder
@@ -298,7 +308,8 @@ impl<P: Port> Session<P> {
         }
         mounted.extend(between);
         mounted.sort_by(|a, b| a.name.cmp(&b.name));
-        // what is left of a removed own folder gives way
+        // A shared folder replaces the remaining subscription of a deleted personal folder with the
+        // same name.
         let names: HashSet<&str> = mounted.iter().map(|folder| folder.name.as_str()).collect();
         folders.retain(|folder| !names.contains(folder.name.as_str()));
         folders.append(&mut mounted);

@@ -1,4 +1,4 @@
-//! The way out: composed responses and large bodies, in pieces.
+//! Buffers responses and sends them, and large literals, in chunks.
 
 use std::future::Future;
 
@@ -6,20 +6,20 @@ use bytes::Bytes;
 
 use crate::codec::{Writer, limits::WRITE_CHUNK};
 
-/// What is composed is sent when it has so many bytes: the next line or two must not make a piece of their own.
+/// The buffer size at which output is flushed. It is slightly less than one chunk, so that the last
+/// line or two do not need a chunk of their own.
 const FULL: usize = WRITE_CHUNK - 4 * 1024;
 
-/// The connection is gone, or the client does not take what we send.
+/// The connection is closed, or the client does not read its responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection is closed")]
 pub struct Closed;
 
-/// Where bytes go. Waits while the client does not take them, within a limit.
+/// The destination of response bytes. Sending waits for a slow client, up to a timeout.
 pub trait Wire: Send {
-    /// Sends bytes.
     fn send(&mut self, bytes: Bytes) -> impl Future<Output = Result<(), Closed>> + Send;
 
-    /// Whether there is nobody any more to send to, as far as can be told at once.
+    /// Returns whether the client has disconnected, as far as can be determined without waiting.
     fn is_gone(&mut self) -> impl Future<Output = bool> + Send {
         std::future::ready(false)
     }
@@ -32,21 +32,18 @@ impl Wire for Vec<u8> {
     }
 }
 
-/// Composes and sends.
+/// A response buffer and the stream to which it is flushed.
 pub struct Out<W> {
-    /// What is composed next.
     pub writer: Writer,
-    /// Where it goes.
     pub wire: W,
 }
 
 impl<W: Wire> Out<W> {
-    /// Nothing composed yet.
     pub fn new(wire: W) -> Self {
         Self { writer: Writer::default(), wire }
     }
 
-    /// Sends all that is composed.
+    /// Sends all buffered output.
     pub async fn flush(&mut self) -> Result<(), Closed> {
         if self.writer.is_empty() {
             return Ok(());
@@ -55,12 +52,12 @@ impl<W: Wire> Out<W> {
         self.send(bytes).await
     }
 
-    /// Sends what is composed if it is much.
+    /// Sends the buffered output if it has reached [`FLUSH_THRESHOLD`].
     pub async fn flush_full(&mut self) -> Result<(), Closed> {
         if self.writer.len() >= FULL { self.flush().await } else { Ok(()) }
     }
 
-    /// Adds a literal. A large one is sent at once, without a copy.
+    /// Appends a literal. A large literal is sent immediately, without being copied.
     pub async fn literal(&mut self, bytes: Bytes, binary: bool) -> Result<(), Closed> {
         self.writer.literal_head(bytes.len(), binary);
         if bytes.len() < WRITE_CHUNK / 4 {

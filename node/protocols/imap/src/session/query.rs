@@ -1,4 +1,4 @@
-//! Search keys to the store's query.
+//! Converts search keys to store queries.
 
 use posthouse_store::Query;
 
@@ -6,7 +6,7 @@ use super::{Fail, Port, Session};
 use crate::codec::{Code, SearchKey};
 
 impl<P: Port> Session<P> {
-    /// The query for a search key, within the store's limits.
+    /// Builds the query for a search key and checks it against the store's limits.
     pub(super) async fn query(&mut self, key: &SearchKey) -> Result<Query, Fail> {
         if has_sequence(key) {
             self.number().await?;
@@ -76,7 +76,8 @@ impl<P: Port> Session<P> {
     }
 }
 
-/// Whether messages have to be read: the store has no more than the fields of envelopes in memory.
+/// Returns whether the query must read message content. The store keeps only the envelope fields in
+/// memory.
 pub(super) fn reads_messages(query: &Query) -> bool {
     const ENVELOPE: [&str; 7] = ["subject", "from", "to", "cc", "bcc", "message-id", "in-reply-to"];
     match query {
@@ -88,7 +89,8 @@ pub(super) fn reads_messages(query: &Query) -> bool {
     }
 }
 
-/// Whether comparing it with the messages of a large folder takes so long that others would wait.
+/// Returns whether evaluating the query on a large folder would take long enough to delay other
+/// users.
 pub(super) fn is_long(query: &Query) -> bool {
     const MANY: usize = 64;
     let mut nodes = 0;
@@ -96,7 +98,7 @@ pub(super) fn is_long(query: &Query) -> bool {
     nodes > MANY
 }
 
-/// Whether sequence numbers, or the last uid, have to be known.
+/// Returns whether the key needs sequence numbers or the highest UID.
 fn has_sequence(key: &SearchKey) -> bool {
     match key {
         SearchKey::Sequence(_) | SearchKey::Uid(_) => true,

@@ -1,4 +1,4 @@
-//! How a command ends: the one conversion of what can go wrong to what the client is told.
+//! The results of commands. All errors are mapped to responses here.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use posthouse_store::{Refusal, StoreError};
 use super::out::Closed;
 use crate::codec::{Code, Writer};
 
-/// A command that succeeded.
+/// The tagged response of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) code: Option<String>,
@@ -28,16 +28,16 @@ impl Reply {
     }
 }
 
-/// A command that did not.
+/// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fail {
-    /// Refused; the session goes on.
+    /// The command is refused with NO, and the session continues.
     No(Option<Code>, String),
-    /// The command makes no sense here; the session goes on.
+    /// The command is invalid and gets BAD, and the session continues.
     Bad(Cow<'static, str>),
-    /// The session cannot go on.
+    /// The session must end with BYE.
     Bye(&'static str),
-    /// There is nobody left to tell.
+    /// The connection is closed, so no response can be sent.
     Closed,
 }
 
@@ -50,7 +50,7 @@ impl Fail {
         Self::No(Some(code), text.to_owned())
     }
 
-    /// Whether this says that the target folder is missing.
+    /// Replaces NONEXISTENT with TRYCREATE, for commands whose target folder is missing.
     pub(crate) fn try_create(self) -> Self {
         match self {
             Self::No(Some(Code::NonExistent), text) => Self::No(Some(Code::TryCreate), text),
@@ -58,13 +58,13 @@ impl Fail {
         }
     }
 
-    /// An answer of the store that does not fit the question.
+    /// Logs and returns the error for a store response that does not match the request.
     pub(crate) fn unexpected() -> Self {
         tracing::error!(target: "error", "the store gave an answer that does not fit the question");
         Self::no(Code::ServerBug, "internal error")
     }
 
-    /// Tells the client. Whether the session goes on.
+    /// Writes the error response. Returns whether the session continues.
     pub(crate) fn answer(&self, tag: &str, out: &mut Writer) -> Result<bool, Closed> {
         match self {
             Self::No(code, text) => out.status(tag, "NO", code.map(Code::text), text),

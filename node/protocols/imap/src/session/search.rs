@@ -1,21 +1,20 @@
-//! SEARCH: plain, extended (RFC 4731) and saved (RFC 5182) results.
+//! The SEARCH command, with plain, extended (RFC 4731) and saved (RFC 5182) results.
 
 use posthouse_store::{Parts, Query, Refusal, Request, Response};
 
 use super::{Fail, Out, Port, Reply, Session, Wire, query};
 use crate::codec::{Ranges, Search, SearchOptions};
 
-/// Messages that are searched in one go at first, where they have to be read.
+/// The number of messages in the first batch of a search that reads message content.
 const PIECE: u32 = 250;
-/// A piece should take so long, in milliseconds: longer ones keep the client and others waiting.
+/// The target duration of one batch. Longer batches delay this client and other users.
 const PIECE_TIME: u64 = 1_000;
-/// How often a client hears that we are still there, in milliseconds.
+/// The interval between progress responses to the client.
 const WORD: u64 = 10_000;
 
-/// What was found.
 pub(super) struct Found {
     pub(super) uids: Ranges,
-    /// Highest modseq, if the client asked with one.
+    /// The highest modseq of the matches, if the criteria contain a MODSEQ key.
     pub(super) modseq: Option<u64>,
 }
 
@@ -50,7 +49,8 @@ impl<P: Port> Session<P> {
         Ok(Reply::ok())
     }
 
-    /// The uids that match. A search that fails leaves nothing saved (RFC 5182 §2.1).
+    /// Returns the matching UIDs. A failed search with SAVE clears the saved result
+    /// (RFC 5182 §2.1).
     pub(super) async fn find<W: Wire>(
         &mut self,
         uid: bool,
@@ -64,7 +64,7 @@ impl<P: Port> Session<P> {
         }
         let (mut uids, modseq) = found?;
         if !uid {
-            // what the client does not know yet has no number
+            // Messages that the client does not know yet have no sequence number.
             uids = uids.intersect(self.number().await?.uids());
         }
         Ok(Found { uids, modseq: Some(modseq).filter(|modseq| search.uses_modseq && *modseq > 0) })
@@ -83,14 +83,14 @@ impl<P: Port> Session<P> {
         let request = Request::Search { mailbox, folder, query: query.clone() };
         match self.ask_patiently(&request, out).await? {
             Response::Found { uids, modseq } => Ok((uids.into(), modseq)),
-            // many of the messages have to be read all the same
+            // The store would have to read too many messages for one request.
             Response::Refused(Refusal::Limit(_)) => self.read_through(query, out).await,
             Response::Refused(refusal) => Err(refusal.into()),
             _ => Err(Fail::unexpected()),
         }
     }
 
-    /// Searches some messages after the others, as long as it takes and the client is there.
+    /// Searches the folder in batches until the search completes or the client disconnects.
     async fn read_through<W: Wire>(
         &mut self,
         query: Query,
@@ -112,14 +112,14 @@ impl<P: Port> Session<P> {
                 out.flush().await?;
                 told = begun;
             }
-            // the last piece has what the client does not know yet, too
+            // The last batch also covers the messages that the client does not know yet.
             let last = nth(&known, from, size);
             let piece = Query::Uids(Ranges::span(from, last.unwrap_or(u32::MAX)).into());
             let piece = Query::And(vec![piece, query.clone()]);
             let request = Request::Search { mailbox, folder, query: piece };
             let (uids, modseq) = match self.ask_patiently(&request, out).await? {
                 Response::Found { uids, modseq } => (uids, modseq),
-                // it took too long
+                // The batch exceeded the store's time limit.
                 Response::Refused(Refusal::Limit(_)) if size > 1 => {
                     size = (size / 8).max(1);
                     continue;
@@ -140,7 +140,8 @@ impl<P: Port> Session<P> {
         Ok((found, highest))
     }
 
-    /// The modseq that a result has with it: of what is named alone, the highest of them (RFC 4731 §3.2).
+    /// Returns the MODSEQ value of a result. With only MIN or MAX, it is the highest modseq of the
+    /// returned messages (RFC 4731 §3.2).
     pub(super) async fn told_modseq(
         &mut self,
         highest: Option<u64>,
@@ -158,7 +159,8 @@ impl<P: Port> Session<P> {
     }
 }
 
-/// The uid at which a piece of so many messages ends; `None` if there are no more.
+/// Returns the UID at which a batch of `size` messages that starts at `from` ends. Returns `None`
+/// for the last batch.
 fn nth(known: &Ranges, from: u32, size: u32) -> Option<u32> {
     let rest = known.intersect(&Ranges::span(from, u32::MAX));
     let mut left = size.max(1);
@@ -173,7 +175,7 @@ fn nth(known: &Ranges, from: u32, size: u32) -> Option<u32> {
     None
 }
 
-/// What `$` becomes (RFC 5182 §2.4).
+/// Returns the new value of `$` (RFC 5182 §2.4).
 pub(super) fn kept(uids: &Ranges, options: SearchOptions, ends: [Option<u32>; 2]) -> Ranges {
     if options.all || options.count || !(options.min || options.max) {
         return uids.clone();
@@ -183,7 +185,7 @@ pub(super) fn kept(uids: &Ranges, options: SearchOptions, ends: [Option<u32>; 2]
     Ranges::new(ends.into_iter().flatten().map(|uid| (uid, uid)).collect())
 }
 
-/// The rest of a plain answer.
+/// Writes the numbers, the MODSEQ and the line ending of a plain SEARCH or SORT response.
 pub(super) async fn numbers<W: Wire>(
     found: impl Iterator<Item = u32>,
     modseq: Option<u64>,
@@ -200,11 +202,11 @@ pub(super) async fn numbers<W: Wire>(
     Ok(())
 }
 
-/// An ESEARCH response, but for the list.
+/// The data of an ESEARCH response, except for the list of all matches.
 pub(super) struct Extended<'a> {
     pub(super) tag: &'a str,
     pub(super) uid: bool,
-    /// The first and the last one.
+    /// The first and the last match.
     pub(super) ends: [Option<u32>; 2],
     pub(super) count: u64,
     pub(super) modseq: Option<u64>,
@@ -218,7 +220,7 @@ impl Extended<'_> {
         out: &mut Out<W>,
     ) {
         if !(options.min || options.max || options.all || options.count) {
-            // only SAVE
+            // SAVE alone produces no ESEARCH response.
             return;
         }
         let w = &mut out.writer;

@@ -1,4 +1,4 @@
-//! Parts and sections of a message (RFC 9051 §6.4.5.1) as slices of its bytes.
+//! Extracts the parts and sections of a message (RFC 9051 §6.4.5.1) as slices of its bytes.
 
 use std::collections::HashSet;
 
@@ -8,7 +8,7 @@ use posthouse_store::{Part, Structure};
 
 use crate::codec::{Partial, Section, SectionText};
 
-/// The part that a part number names (RFC 9051 §6.4.5.1).
+/// Returns the part with this part number (RFC 9051 §6.4.5.1).
 pub(super) fn find<'a>(structure: &'a Structure, path: &[u32]) -> Option<&'a Part> {
     let mut part = &structure.root;
     let mut is_message = true;
@@ -36,7 +36,7 @@ fn slice(message: &Bytes, from: u32, to: u32) -> Option<Bytes> {
     (from <= to && to <= message.len()).then(|| message.slice(from..to))
 }
 
-/// The bytes of a section; `None` if the message has no such part.
+/// Returns the bytes of a section, or `None` if the message has no such part.
 pub(super) fn bytes(
     message: &Bytes,
     structure: Option<&Structure>,
@@ -66,7 +66,8 @@ pub(super) fn bytes(
     })
 }
 
-/// The header fields with (or without) these names, and the blank line.
+/// Returns the header fields with (or, if `not` is set, without) these names, followed by a blank
+/// line.
 fn fields(header: &[u8], names: &[String], not: bool) -> Bytes {
     let names: HashSet<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
     let mut out = Vec::new();
@@ -83,7 +84,7 @@ fn fields(header: &[u8], names: &[String], not: bool) -> Bytes {
     out.into()
 }
 
-/// The wanted piece of a section.
+/// Returns the requested byte range of a section.
 pub(super) fn cut(bytes: &Bytes, partial: Option<Partial>) -> Bytes {
     let Some(partial) = partial else { return bytes.clone() };
     let from = (partial.offset as usize).min(bytes.len());
@@ -91,7 +92,7 @@ pub(super) fn cut(bytes: &Bytes, partial: Option<Partial>) -> Bytes {
     bytes.slice(from..to)
 }
 
-/// A part decoded from its transfer encoding (RFC 3516). `Err` if the encoding is unknown.
+/// Decodes the content transfer encoding of a part (RFC 3516). Fails if the encoding is unknown.
 pub(super) fn decoded(
     message: &Bytes,
     structure: Option<&Structure>,
@@ -110,11 +111,11 @@ pub(super) fn decoded(
     }
 }
 
-/// The transfer encoding of a part is not one that we can undo.
+/// The content transfer encoding of a part is not supported.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UnknownCte;
 
-/// RFC 2045 §6.7: what is malformed stays as it is.
+/// Decodes quoted-printable (RFC 2045 §6.7). Malformed sequences are left unchanged.
 fn quoted_printable(raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(raw.len());
     for line in raw.split_inclusive(|byte| *byte == b'\n') {

@@ -1,4 +1,4 @@
-//! SELECT, EXAMINE, CLOSE, UNSELECT.
+//! The SELECT, EXAMINE, CLOSE and UNSELECT commands.
 
 use posthouse_directory::Access;
 use posthouse_store::{Parts, Request, Response};
@@ -12,7 +12,7 @@ impl<P: Port> Session<P> {
         select: Select,
         out: &mut Out<W>,
     ) -> Result<Reply, Fail> {
-        // even a SELECT that fails closes what was selected (RFC 9051 §6.3.2)
+        // Even a failed SELECT closes the selected mailbox (RFC 9051 §6.3.2).
         if self.selected.take().is_some() {
             out.writer.untagged("OK [CLOSED] the mailbox that was selected is closed");
         }
@@ -22,7 +22,7 @@ impl<P: Port> Session<P> {
         self.enabled.condstore |= select.condstore;
         let Open { spot, folder, access } = self.open(&select.mailbox).await?;
         let (mailbox, read_only) = (spot.mailbox, select.read_only || access < Access::Write);
-        // a mailbox can be read without knowing them
+        // A failure to load the keywords is ignored, because the mailbox can be read without them.
         let asked = self.port.call(Request::Keywords { mailbox, folder: folder.id }).await;
         let keywords = match asked {
             Ok(Response::Keywords(keywords)) => keywords,
@@ -51,7 +51,7 @@ impl<P: Port> Session<P> {
         Ok(Reply::code(code.text()))
     }
 
-    /// What has happened since the client was last here (RFC 7162 §3.2.5.1).
+    /// Reports the changes since the modseq in the QRESYNC parameter (RFC 7162 §3.2.5.1).
     async fn catch_up<W: Wire>(&mut self, q: &Qresync, out: &mut Out<W>) -> Result<(), Fail> {
         self.number().await?;
         let uid_next = self.view()?.uid_next;
@@ -79,7 +79,8 @@ impl<P: Port> Session<P> {
         Ok(Reply::ok())
     }
 
-    /// Items of the selected folder, a bounded number at once, and the uids that are left.
+    /// Loads one page of items from the selected folder, and also returns the UIDs that remain to
+    /// be loaded.
     pub(super) async fn items(
         &mut self,
         uids: Ranges,

@@ -1,4 +1,5 @@
-//! SORT and THREAD (RFC 5256), with extended results (RFC 5267). The store finds the order.
+//! The SORT and THREAD commands (RFC 5256), with extended results (RFC 5267). The store computes
+//! the order.
 
 use std::fmt;
 
@@ -29,7 +30,7 @@ impl<P: Port> Session<P> {
             return Err(Fail::unexpected());
         };
         let options = search.options.unwrap_or_default();
-        // the first and the last by this order (RFC 5267 §3.1)
+        // MIN and MAX are the first and the last message in sort order (RFC 5267 §3.1).
         let ends = [sorted.first().copied(), sorted.last().copied()];
         let modseq = self.told_modseq(modseq, options, ends).await?;
         if options.save {
@@ -81,7 +82,8 @@ impl<P: Port> Session<P> {
     }
 }
 
-/// Numbers in order as a sequence set. Only ascending ones become ranges: programs take `5:3` for `3:5`.
+/// Formats numbers as a sequence set that preserves their order. Only ascending runs become ranges,
+/// because clients read `5:3` as `3:5`.
 struct Ordered<'a>(&'a [u32]);
 
 impl fmt::Display for Ordered<'_> {
@@ -98,7 +100,8 @@ impl fmt::Display for Ordered<'_> {
     }
 }
 
-/// Each conversation in parentheses; within it, each branch where there are several (RFC 5256 §4).
+/// Writes each thread in parentheses, and likewise each branch where a message has several replies
+/// (RFC 5256 §4).
 async fn write_threads<W: Wire>(
     threads: &[(Uid, u32)],
     numbering: Option<&Numbering>,
@@ -108,7 +111,7 @@ async fn write_threads<W: Wire>(
         out.writer.text(" ");
     }
     let has_siblings = siblings(threads);
-    // depths at which a parenthesis is open
+    // The depths at which a parenthesis is open.
     let mut open: Vec<u32> = Vec::new();
     let mut after_number = false;
     for ((uid, depth), has_siblings) in threads.iter().zip(has_siblings) {
@@ -136,10 +139,10 @@ async fn write_threads<W: Wire>(
     Ok(())
 }
 
-/// For each message whether others answer the same one.
+/// Returns, for each message, whether another message has the same parent.
 fn siblings(threads: &[(Uid, u32)]) -> Vec<bool> {
     let mut has = vec![false; threads.len()];
-    // the last message at each depth of the present branch
+    // The index of the last message at each depth of the current branch.
     let mut path: Vec<usize> = Vec::new();
     for (at, (_, depth)) in threads.iter().enumerate() {
         let depth = *depth as usize;
@@ -176,7 +179,7 @@ mod tests {
             let mut out = Out::new(Vec::new());
             write_threads(&threads, None, &mut out).await.unwrap();
             assert_eq!(out.writer.take(), expected, "{threads:?}");
-            // the same by number: one less each
+            // With sequence numbers, each value is one less than its UID.
             let numbering = Numbering::new(Ranges::span(2, 200));
             let all = threads.iter().all(|(uid, _)| *uid != 1);
             write_threads(&threads, Some(&numbering), &mut out).await.unwrap();

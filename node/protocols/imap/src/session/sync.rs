@@ -1,4 +1,5 @@
-//! Telling the client what has changed in the selected folder, at moments when it may be told.
+//! Reports changes in the selected folder to the client, at the points where the protocol allows
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +11,10 @@ use crate::codec::{Ranges, SeqNumber, SequenceSet};
 /// All changes since a modseq.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// Ascending by uid, each once.
+    /// The changed items in ascending UID order, without duplicates.
     pub(super) changed: Vec<Item>,
     pub(super) vanished: Ranges,
-    /// Up to here.
+    /// The modseq up to which the changes are complete.
     pub(super) modseq: u64,
 }
 
@@ -23,7 +24,8 @@ impl<P: Port> Session<P> {
         self.changes_since(since).await
     }
 
-    /// Everything at once: a page of it may have a later arrival before an earlier one.
+    /// Loads all changes since a modseq. All pages are collected first, because a page can contain
+    /// a newer message before an older one.
     pub(super) async fn changes_since(&mut self, since: u64) -> Result<Changes, Fail> {
         let (mailbox, folder) = self.place()?;
         let mut all = Changes { modseq: since, ..Changes::default() };
@@ -47,7 +49,7 @@ impl<P: Port> Session<P> {
         }
     }
 
-    /// Loads the sequence numbers, as the client knows them, if that has not happened yet.
+    /// Returns the sequence numbers as the client knows them, loading them on first use.
     pub(super) async fn number(&mut self) -> Result<&Numbering, Fail> {
         if self.view()?.numbering.is_none() {
             let (mailbox, folder) = self.place()?;
@@ -55,7 +57,8 @@ impl<P: Port> Session<P> {
             else {
                 return Err(Fail::unexpected());
             };
-            // asked after the uids, so that nothing that went in between is missed
+            // The changes are requested after the UIDs, so that no expunge between the two requests
+            // is missed.
             let vanished = self.changes().await?.vanished;
             let view = self.view()?;
             view.dirty = true;
@@ -67,7 +70,7 @@ impl<P: Port> Session<P> {
         self.view()?.numbering.as_ref().ok_or_else(Fail::unexpected)
     }
 
-    /// The uids that a set means, of those that the client knows.
+    /// Resolves a sequence set to the UIDs of messages that the client knows.
     pub(super) async fn resolve(&mut self, uid: bool, set: &SequenceSet) -> Result<Ranges, Fail> {
         let saved = self.view()?.saved.clone();
         let numbering = self.number().await?;
@@ -84,7 +87,7 @@ impl<P: Port> Session<P> {
         if uids.is_empty() && !open { Err(Fail::bad("no such message")) } else { Ok(uids) }
     }
 
-    /// Tells what has changed since the client was last told.
+    /// Reports all changes that the client has not seen yet. Returns whether the session continues.
     pub async fn tell_changes<W: Wire>(&mut self, out: &mut Out<W>) -> Result<bool, super::Closed> {
         match self.sync(out).await {
             Err(fail) if !self.can_wait(&fail) => fail.answer("*", &mut out.writer),
@@ -159,7 +162,7 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    /// `* n FETCH (UID … FLAGS …)` for an item that the client knows.
+    /// Sends `* n FETCH (UID … FLAGS …)` if the client knows the message.
     pub(super) fn tell_flags<W: Wire>(
         &mut self,
         item: &Item,

@@ -1,4 +1,4 @@
-//! Sessions without IO: a folder in memory, output in a vector.
+//! Session tests without I/O, using an in-memory folder and a vector for output.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::codec::{Frame, Framer, Limits, Ranges, parse};
 
-/// One folder that a second client changes behind the session's back.
+/// A store with one folder, which the tests modify as a second client would.
 #[derive(Default)]
 struct Fake(Mutex<State>);
 
@@ -19,11 +19,11 @@ struct State {
     gone: Vec<(u32, u64)>,
     uid_next: u32,
     modseq: u64,
-    /// What was asked, by the first word of its Debug form.
+    /// The requests received, each as the first word of its `Debug` output.
     asked: Vec<String>,
-    /// Requests that fail as on a full disk, by the same word.
+    /// The requests that fail as they would on a full disk, named in the same way.
     broken: Vec<&'static str>,
-    /// Somebody has removed the folder.
+    /// Whether the folder has been deleted.
     removed: bool,
 }
 
@@ -194,7 +194,7 @@ fn command_order_rfc9051_section_3() {
         (&["FETCH 1 FLAGS"], "a BAD"),
         (&["APPEND INBOX {1+}\r\nx"], "a BAD"),
         (&["ENABLE CONDSTORE"], "a BAD"),
-        (&["STARTTLS"], "a BAD"), // already under TLS
+        (&["STARTTLS"], "a BAD"), // TLS is already active.
         (&["LOGOUT"], "a OK"),
         (&["!", "LOGIN a b"], "a BAD"),
         (&["!", "AUTHENTICATE PLAIN"], "a BAD"),
@@ -207,7 +207,7 @@ fn command_order_rfc9051_section_3() {
         (&["!", "EXAMINE INBOX", "MOVE 1 x"], "a NO [READ-ONLY]"),
         (&["!", "SELECT INBOX", "UNSELECT"], "a OK"),
         (&["!", "SELECT INBOX", "UNSELECT", "CHECK"], "a BAD"),
-        (&["!", "SELECT INBOX", "SELECT \"&\"", "CHECK"], "a BAD"), // a failed SELECT deselects
+        (&["!", "SELECT INBOX", "SELECT \"&\"", "CHECK"], "a BAD"), // A failed SELECT deselects the mailbox.
         (&["!", "SELECT INBOX (QRESYNC (1 1))"], "a BAD"),
         (&["!", "COMPRESS DEFLATE", "COMPRESS DEFLATE"], "a NO [COMPRESSIONACTIVE]"),
     ] {
@@ -341,7 +341,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What a client knows: the uid of each number, where it has been told.
+/// The client's state: the UID of each sequence number, if a response has reported it.
 #[derive(Default)]
 struct Client(Vec<Option<u32>>);
 

@@ -1,4 +1,5 @@
-//! What the client has been told of the selected folder: sequence number ↔ uid.
+//! The client's view of the selected folder, including the mapping between sequence numbers and
+//! UIDs.
 
 use std::collections::HashSet;
 
@@ -6,7 +7,8 @@ use posthouse_store::{Folder, MailboxId, ModSeq, Uid};
 
 use crate::codec::Ranges;
 
-/// Uids in order as ranges, with the number of uids before each: both ways by binary search.
+/// Maps between sequence numbers and UIDs. It stores the UIDs as ranges, each with the count of
+/// preceding UIDs, so that both directions use binary search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Numbering {
     uids: Ranges,
@@ -35,20 +37,20 @@ impl Numbering {
         }
     }
 
-    /// The sequence number of a uid.
+    /// Returns the sequence number of a UID.
     pub(crate) fn seq(&self, uid: Uid) -> Option<u32> {
         let at = self.uids.as_slice().partition_point(|range| range.1 < uid);
         let (first, _) = self.uids.as_slice().get(at).filter(|range| range.0 <= uid)?;
         Some(self.before.get(at)? + (uid - first) + 1)
     }
 
-    /// The uid of a sequence number.
+    /// Returns the UID of a sequence number.
     #[cfg(test)]
     pub(crate) fn uid(&self, seq: u32) -> Option<Uid> {
         self.uids_of(&Ranges::span(seq, seq)).first()
     }
 
-    /// The uids of sequence numbers; those beyond the last are left out.
+    /// Returns the UIDs of these sequence numbers, ignoring numbers beyond the last message.
     pub(crate) fn uids_of(&self, seqs: &Ranges) -> Ranges {
         let mut found = Vec::new();
         for (first, last) in seqs.as_slice() {
@@ -56,7 +58,8 @@ impl Numbering {
             while let (Some(range), Some(before)) =
                 (self.uids.as_slice().get(at), self.before.get(at))
             {
-                // the range holds the numbers before + 1 ..= before + (last - first) + 1
+                // The range covers the sequence numbers
+                // `before + 1 ..= before + (range.1 - range.0) + 1`.
                 if before + 1 > *last {
                     break;
                 }
@@ -71,7 +74,7 @@ impl Numbering {
         Ranges::new(found)
     }
 
-    /// The sequence numbers of uids; unknown ones are left out.
+    /// Returns the sequence numbers of these UIDs, ignoring unknown UIDs.
     pub(crate) fn seqs_of(&self, uids: &Ranges) -> Ranges {
         let both = self.uids.intersect(uids);
         let seqs = both.as_slice().iter().filter_map(|(first, last)| {
@@ -81,8 +84,8 @@ impl Numbering {
         Ranges::new(seqs.collect())
     }
 
-    /// Takes uids out. Returns the sequence numbers to expunge, highest first, so that each is right
-    /// when it is told.
+    /// Removes UIDs and returns their sequence numbers in descending order, so that each number is
+    /// still valid when its EXPUNGE response is sent.
     pub(crate) fn remove(&mut self, uids: &Ranges) -> Vec<u32> {
         let gone: Vec<u32> = self.seqs_of(uids).iter().rev().collect();
         if !gone.is_empty() {
@@ -91,7 +94,6 @@ impl Numbering {
         gone
     }
 
-    /// Adds uids.
     pub(crate) fn add(&mut self, uids: &Ranges) {
         *self = Self::new(self.uids.union(uids));
     }
@@ -100,26 +102,26 @@ impl Numbering {
 /// The selected folder as the client knows it.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
-    /// Whose it is.
+    /// The mailbox that contains the folder.
     pub(crate) mailbox: MailboxId,
     /// The folder as it was when it was selected.
     pub(crate) folder: Folder,
     pub(crate) read_only: bool,
-    /// Everything up to this modseq has been told.
+    /// All changes up to this modseq have been reported.
     pub(crate) modseq: ModSeq,
-    /// Uids from here on have not been told.
+    /// The lowest UID that has not been reported.
     pub(crate) uid_next: Uid,
-    /// Messages that the client knows of.
+    /// The number of messages that the client knows.
     pub(crate) exists: u32,
-    /// Loaded when first needed: a SELECT reads no item.
+    /// Loaded on first use, so that SELECT reads no items.
     pub(crate) numbering: Option<Numbering>,
-    /// Changes that this session made and told itself.
+    /// The modseqs of the changes that this session made and has already reported.
     pub(crate) own: HashSet<ModSeq>,
-    /// `$` (RFC 5182).
+    /// The value of `$` (RFC 5182).
     pub(crate) saved: Ranges,
-    /// Something may have changed.
+    /// Whether the folder may have unreported changes.
     pub(crate) dirty: bool,
-    /// Keywords that the client has been told of.
+    /// The keywords that have been reported to the client.
     pub(crate) keywords: Vec<String>,
 }
 
@@ -140,14 +142,15 @@ impl View {
             numbering: None,
             own: HashSet::new(),
             saved: Ranges::default(),
-            // something may have happened between reading the counters and watching
+            // The folder may have changed between reading its counters and starting the watch.
             dirty: true,
             folder,
         }
     }
 
-    /// Fits the uids of now to what the client was told: without later arrivals, with what has gone
-    /// since. Whether that gives the number of messages that it was told.
+    /// Reconstructs the UIDs that the client knows from the current ones, by excluding later
+    /// arrivals and adding the messages expunged since. Returns whether the count matches the last
+    /// EXISTS response.
     pub(crate) fn load(&mut self, now: Ranges, vanished: &Ranges) -> bool {
         let told = match self.uid_next.checked_sub(1) {
             None | Some(0) => Ranges::default(),
@@ -195,7 +198,8 @@ mod tests {
                         next += count;
                     }
                     Op::Remove(uids) => {
-                        // a client that follows the EXPUNGEs one by one ends with the same list
+                        // A client that applies the EXPUNGE responses in order ends up with the
+                        // same list.
                         let mut client = naive.clone();
                         for seq in numbering.remove(&uids.iter().copied().collect()) {
                             client.remove(seq as usize - 1);

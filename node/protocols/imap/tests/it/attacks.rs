@@ -1,4 +1,4 @@
-//! The attacks of the reliability catalogue that concern IMAP.
+//! Tests for the attacks in the reliability catalogue that apply to IMAP.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use crate::support::Server;
 
-/// A3: what is sent before the handshake is never taken for what comes under it.
+/// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_injected_before_tls_close_the_connection() {
     let server = Server::start().await;
@@ -17,7 +17,7 @@ async fn commands_injected_before_tls_close_the_connection() {
     assert!(!seen.contains("b OK") && !seen.contains("a OK"), "{seen}");
 }
 
-/// A11, over the wire: the limits hold before sign-on, and every other client is served.
+/// A11, over a socket: The limits apply before login, and other clients are still served.
 #[tokio::test(flavor = "multi_thread")]
 async fn huge_literals_and_lines_end_at_a_stated_limit() {
     let server = Server::start().await;
@@ -30,7 +30,7 @@ async fn huge_literals_and_lines_end_at_a_stated_limit() {
         ([b"a SEARCH ".to_vec(), vec![b'('; 4_000], b"\r\n".to_vec()].concat(), "a BAD"),
     ] {
         let mut c = server.connect().await;
-        // the server may close while this is still being sent
+        // The server may close the connection before the write completes.
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, &wire).await;
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, b"\r\nz LOGOUT\r\n").await;
         let seen = c.end().await;
@@ -43,7 +43,8 @@ async fn huge_literals_and_lines_end_at_a_stated_limit() {
     assert!(c.command("NOOP").await.ok());
 }
 
-/// A12: each takes under 2 s or is refused, and another client hardly notices.
+/// A12: Each command completes or is rejected within 2 seconds, so that it barely affects other
+/// clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn algorithmic_bombs_take_under_two_seconds() {
     let server = Server::start().await;
@@ -68,7 +69,8 @@ async fn algorithmic_bombs_take_under_two_seconds() {
     }
 }
 
-/// A13: kept, readable as bytes, described within bounds.
+/// A13: MIME bombs are stored and can be fetched unchanged, and their BODYSTRUCTURE has a bounded
+/// size.
 #[tokio::test(flavor = "multi_thread")]
 async fn mime_bombs_are_kept_and_described_within_bounds() {
     let server = Server::start().await;
@@ -99,7 +101,7 @@ async fn mime_bombs_are_kept_and_described_within_bounds() {
     }
 }
 
-/// A30: nothing that is not one's own can be named.
+/// A30: No mailbox name gives access to another user's folders.
 #[tokio::test(flavor = "multi_thread")]
 async fn another_users_folders_do_not_exist() {
     let server = Server::start().await;
@@ -128,7 +130,7 @@ async fn another_users_folders_do_not_exist() {
     assert!(ada.command("STATUS Secret (MESSAGES)").await.has("MESSAGES 1"));
 }
 
-/// A50: many slow clients at once cost little, and others are served meanwhile.
+/// A50: Many concurrent slow clients use few resources, and other clients are still served.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_that_never_finish_do_not_disturb_others() {
     let server = Server::start().await;
@@ -145,8 +147,8 @@ async fn clients_that_never_finish_do_not_disturb_others() {
     assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
 }
 
-/// A50: bytes that come too slowly, a handshake that stalls, a literal that does not end, a window
-/// that stays shut.
+/// A50: Covers trickling input, a stalled handshake, an unfinished literal and a client that never
+/// reads.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_that_are_too_slow_are_disconnected() {
     let short = Duration::from_millis(400);
@@ -179,7 +181,7 @@ async fn clients_that_are_too_slow_are_disconnected() {
     assert!(c.append("INBOX", &large).await.ok());
     assert!(c.command("SELECT INBOX").await.ok());
     c.send(b"a FETCH 1 BODY.PEEK[]\r\n").await;
-    // never read
+    // The client never reads the response.
     wait_until_gone(&server).await;
 }
 
@@ -191,13 +193,13 @@ async fn wait_until_gone(server: &Server) {
     }
 }
 
-/// Resident memory of this process in bytes.
+/// Returns the resident memory of this process in bytes.
 fn resident() -> usize {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
     statm.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
 }
 
-/// A11: open and idle connections, each with a command begun.
+/// A11: Measures idle connections that have each sent an incomplete command.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_connection_costs_a_fixed_amount_of_memory() {
     const CONNECTIONS: usize = 400;
@@ -210,11 +212,11 @@ async fn an_idle_connection_costs_a_fixed_amount_of_memory() {
         c.send(&[b"a NOOP ".to_vec(), vec![b'x'; 7_000]].concat()).await;
         open.push(c);
     }
-    // answered after all that was sent before has been read
+    // The response arrives after the server has read all earlier input.
     assert!(open[0].command("NOOP").await.ok());
     let each = resident().saturating_sub(before) / CONNECTIONS;
     println!("{each} bytes for each connection, client and server");
-    // the client of this test keeps a buffer too
+    // The limit includes the buffer of the test client.
     assert!(each < 96 * 1024, "{each}");
 }
 

@@ -1,4 +1,4 @@
-//! Whole sessions over TLS against a real store, directory and sign-on.
+//! Complete sessions over TLS against a real store, directory and authenticator.
 
 mod programs;
 
@@ -42,7 +42,7 @@ async fn a_message_is_appended_fetched_in_parts_flagged_copied_moved_and_expunge
         ("SEARCH SUBJECT hello", "* SEARCH 1\r\n".into()),
         ("SEARCH RETURN (MIN MAX COUNT) UNSEEN", " MIN 1 MAX 1 COUNT 1\r\n".into()),
         ("UID SEARCH SEEN", "* SEARCH\r\n".into()),
-        // reading it sets \Seen
+        // A fetch without PEEK sets \Seen.
         ("FETCH 1 BODY[TEXT]", " FLAGS (\\Seen))".into()),
         ("UID SEARCH SEEN", "* SEARCH 1\r\n".into()),
         ("STORE 1 +FLAGS ($Work \\Flagged)", "* 1 FETCH (UID 1 FLAGS (\\Flagged \\Seen $Work))".into()),
@@ -105,7 +105,7 @@ async fn another_sessions_changes_are_told_only_when_they_may_be() {
     assert!(b.command("STORE 2,4 +FLAGS.SILENT (\\Deleted)").await.ok());
     assert!(b.command("EXPUNGE").await.has("* 4 EXPUNGE\r\n* 2 EXPUNGE"));
     server.deliver(server.ada, MESSAGE).await;
-    // numbers stay while the client counts by them
+    // Sequence numbers stay stable during commands that use them.
     let fetched = a.command("FETCH 5 UID").await;
     assert!(fetched.has("* 5 FETCH (UID 5)") && !fetched.has("EXPUNGE"), "{fetched}");
     let gone = a.command("FETCH 2 UID").await;
@@ -113,7 +113,7 @@ async fn another_sessions_changes_are_told_only_when_they_may_be() {
     let told = a.command("NOOP").await;
     assert!(told.has("* 4 EXPUNGE\r\n* 2 EXPUNGE\r\n* 4 EXISTS"), "{told}");
     assert!(a.command("FETCH 4 UID").await.has("* 4 FETCH (UID 6)"));
-    // flags too, and without telling whoever changed them
+    // Flag changes are reported too, except to the session that made them.
     let own = b.command("STORE 1 +FLAGS.SILENT (\\Flagged)").await;
     assert!(own.ok() && !own.has("FETCH"), "{own}");
     assert!(!b.command("NOOP").await.has("* 1 FETCH"));
@@ -166,7 +166,7 @@ async fn condstore_and_qresync_rfc7162() {
 async fn a_select_of_a_large_folder_reads_only_its_counters() {
     let server = Server::start().await;
     let mut c = server.sign_on("ada").await;
-    // more for a measurement: the bound stays the same
+    // Set `MESSAGES` higher for a benchmark. The time limit stays the same.
     let count = std::env::var("MESSAGES").ok().and_then(|n| n.parse().ok()).unwrap_or(20_000);
     server.fill(server.ada, "Archive", count).await;
     let started = Instant::now();
@@ -242,7 +242,7 @@ async fn sign_on_is_under_tls_only_and_compression_works_after_it() {
     let answer = c.command(&format!("AUTHENTICATE PLAIN {plain}")).await;
     assert!(answer.ok() && answer.has("COMPRESS=DEFLATE"), "{answer}");
     assert!(c.command("COMPRESS DEFLATE").await.ok());
-    // raw deflate both ways
+    // Both directions use raw DEFLATE.
     let mut squeeze = flate2::Compress::new(flate2::Compression::default(), false);
     let mut out = Vec::with_capacity(1024);
     squeeze.compress_vec(b"z NOOP\r\n", &mut out, flate2::FlushCompress::Sync).unwrap();

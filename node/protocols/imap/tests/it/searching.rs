@@ -1,10 +1,10 @@
-//! SEARCH, SORT and THREAD as programs ask for them.
+//! Tests SEARCH, SORT and THREAD with the commands that real clients send.
 
 use std::time::{Duration, Instant};
 
 use crate::support::{Client, Server};
 
-/// Fields, and a body.
+/// Builds a message from header fields and a body.
 fn message(fields: &[&str], body: &str) -> Vec<u8> {
     format!("{}\r\n\r\n{body}\r\n", fields.join("\r\n")).into_bytes()
 }
@@ -83,12 +83,12 @@ async fn webmail_sorts_and_shows_conversations() {
     answers(
         &mut c,
         &[
-            // Roundcube
+            // Commands that Roundcube sends.
             ("UID SORT (DATE) US-ASCII ALL", "* SORT 3 1 2 4"),
             ("UID SORT (REVERSE DATE) US-ASCII UNDELETED", "* SORT 4 1 2 3"),
             ("SORT RETURN (COUNT ALL) (REVERSE ARRIVAL) US-ASCII ALL", "ALL 4,3,2,1 COUNT 4"),
             ("UID THREAD REFERENCES US-ASCII ALL", "* THREAD (3)(1 2 4)"),
-            // Horde, SOGo and Gnus
+            // Commands that Horde, SOGo and Gnus send.
             ("UID SORT (SUBJECT DATE) UTF-8 NOT DELETED", "* SORT 3 1 2 4"),
             ("SORT (REVERSE SUBJECT REVERSE DATE) utf-8 1:*", "* SORT 4 1 2 3"),
             ("SORT (FROM) UTF-8 ALL", "* SORT 1 4 3 2"),
@@ -101,7 +101,7 @@ async fn webmail_sorts_and_shows_conversations() {
             ("THREAD REFERENCES UTF-8 NOT 2", "* THREAD (3)(1 4)"),
             ("SORT (DATE) UTF-8 TEXT nonsense", "* SORT"),
             ("THREAD REFERENCES UTF-8 TEXT nonsense", "* THREAD"),
-            // the first and the last by this order (RFC 5267 §3.1)
+            // MIN and MAX are the first and the last message in sort order (RFC 5267 §3.1).
             ("UID SORT RETURN (MIN MAX) (REVERSE DATE) UTF-8 ALL", ") UID MIN 4 MAX 3"),
             ("UID SORT RETURN (SAVE) (DATE) UTF-8 2:3", "done"),
             ("UID SEARCH $", "* SEARCH 2 3"),
@@ -191,13 +191,13 @@ async fn what_people_look_for_is_found() {
             ("SEARCH CC anna", "* SEARCH"),
             (&chain, "* SEARCH 1"),
             (&left, "* SEARCH 1"),
-            // as the date is written, wherever that was
+            // The date is compared as written in the header, regardless of its time zone.
             ("SEARCH SENTON 31-Dec-2026", "* SEARCH 1"),
             ("SEARCH SENTON 1-Jan-2027", "* SEARCH 2"),
             ("SEARCH SENTSINCE 1-Jan-2027", "* SEARCH 2"),
             ("SEARCH SENTBEFORE 1-Jan-2027", "* SEARCH 1"),
             ("SEARCH SENTSINCE 31-Dec-2026 TEXT subject", "* SEARCH 1 2"),
-            // programs for IMAP4rev1
+            // Keys that IMAP4rev1 clients use.
             ("SEARCH NEW", "* SEARCH 1"),
             ("SEARCH RECENT", "* SEARCH 1"),
             ("SEARCH OLD", "* SEARCH 2"),
@@ -211,7 +211,7 @@ async fn what_people_look_for_is_found() {
     }
 }
 
-/// Clients ask for a page of a large folder, sorted, each time that somebody looks.
+/// Clients request a sorted page of a large folder every time the user opens it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_folder_is_sorted_at_once() {
     let server = Server::start().await;

@@ -1,4 +1,4 @@
-//! Folders of colleagues, shared mailboxes and public folders.
+//! Tests folders shared by other users, shared mailboxes and public folders.
 
 use posthouse_directory::{
     Access, Account, AccountId, Actor, Change, Deputy, Kind, Share, State, User, fresh_id,
@@ -13,7 +13,7 @@ async fn change(server: &Server, change: Change) {
     server.directory.change(Actor::System("test".into()), change).await.unwrap();
 }
 
-/// An account as which nobody signs on.
+/// Creates an account that cannot log in, together with its mailbox.
 async fn mailbox(server: &Server, name: &str, cause: &str) -> AccountId {
     let ada = server.directory.account(AccountId(server.ada.0)).unwrap();
     let (id, kind) = (AccountId(fresh_id()), Kind::User(User::default()));
@@ -25,7 +25,8 @@ async fn mailbox(server: &Server, name: &str, cause: &str) -> AccountId {
     id
 }
 
-/// Each command's answer has the text; after `!`, it has not.
+/// Asserts that each response contains the given text, or that it does not if the text has a `!`
+/// prefix.
 async fn play(client: &mut Client, steps: &[(&str, &str)]) {
     for (command, text) in steps {
         let answer = client.command(command).await;
@@ -36,7 +37,7 @@ async fn play(client: &mut Client, steps: &[(&str, &str)]) {
     }
 }
 
-/// Ada has a message in `Team`.
+/// Starts a server on which Ada has one message in `Team`, and logs in Ada and Bob.
 async fn team() -> (Server, Client, Client) {
     let server = Server::start().await;
     let (mut ada, bob) = (server.sign_on("ada").await, server.sign_on("bob").await);
@@ -206,7 +207,7 @@ async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
         ],
     )
     .await;
-    // as the mailbox itself, the way of Exchange
+    // Bob logs in to the shared mailbox directly, as in Exchange.
     let mut bob = server.sign_on("bob/info").await;
     play(
         &mut bob,

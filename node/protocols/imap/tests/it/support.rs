@@ -1,5 +1,5 @@
-//! A server in this process on a real store, directory and sign-on, and a client that speaks lines.
-#![allow(dead_code, unreachable_pub, clippy::unwrap_used)] // each test file uses its part
+//! An in-process server with a real store, directory and authenticator, and a line-based client.
+#![allow(dead_code, unreachable_pub, clippy::unwrap_used)] // Each test file uses only part of this module.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 pub const HOST: &str = "mail.example.test";
 pub const PASSWORD: &str = "correct horse";
-/// Longer than anything takes here.
+/// A timeout that is longer than any operation in these tests.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct Server {
@@ -61,7 +61,7 @@ impl Server {
         Self::with_rounds(waits, STILL_HERE).await
     }
 
-    /// Where clients in IDLE hear something so often.
+    /// Starts a server with a custom IDLE keepalive interval.
     pub async fn with_rounds(waits: Waits, still_here: Duration) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let env = Environment::real();
@@ -168,7 +168,7 @@ impl Server {
         self.directory.change(actor(), change).await.unwrap();
     }
 
-    /// A message into the INBOX, as SMTP delivers it.
+    /// Delivers a message to the INBOX in the same way as SMTP.
     pub async fn deliver(&self, mailbox: MailboxId, message: &[u8]) {
         let request = Request::Deliver {
             envelope: Envelope {
@@ -186,7 +186,7 @@ impl Server {
         assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
     }
 
-    /// Many messages at once into a folder.
+    /// Appends `count` messages to a folder in bulk.
     pub async fn fill(&self, mailbox: MailboxId, folder: &str, count: usize) {
         let message = Message(Bytes::from_static(b"Subject: x\r\n\r\nhello\r\n"));
         let item = NewItem { message, flags: Flags::default(), received: Timestamp(1_000_000) };
@@ -201,7 +201,8 @@ impl Server {
         }
     }
 
-    /// Writes a structure of a message as a program did that knew no number of rules. There is no other message.
+    /// Overwrites the stored MIME structure as an older release wrote it, without a parser version.
+    /// The store must contain exactly one message.
     pub fn set_structure(&self, structure: &posthouse_store::Structure) {
         let db = rusqlite::Connection::open(self.folder.path().join("store/store.db")).unwrap();
         let bytes = postcard::to_stdvec(structure).unwrap();
@@ -227,7 +228,7 @@ impl Server {
         client
     }
 
-    /// Goes on under TLS after STARTTLS was answered.
+    /// Performs the TLS handshake after STARTTLS has succeeded.
     pub async fn upgrade(&self, client: Client) -> Client {
         let name = ServerName::try_from(HOST).unwrap();
         let stream = self.connector.connect(name, client.stream).await.unwrap();
@@ -245,7 +246,7 @@ pub struct Client {
     next: u32,
 }
 
-/// All that came up to the tagged line.
+/// All response lines up to and including the tagged one.
 pub struct Answer(pub String);
 
 impl std::fmt::Display for Answer {
@@ -289,7 +290,7 @@ impl Client {
         self.stream.flush().await.unwrap();
     }
 
-    /// The next line without CRLF; `None` at the end of the connection.
+    /// Returns the next line without its CRLF, or `None` when the connection is closed.
     pub async fn line(&mut self) -> Option<String> {
         loop {
             if let Some(at) = self.buffer.windows(2).position(|pair| pair == b"\r\n") {
@@ -305,7 +306,7 @@ impl Client {
         }
     }
 
-    /// Sends a command and reads its whole answer.
+    /// Sends a command and reads its complete response.
     pub async fn command(&mut self, command: &str) -> Answer {
         self.next += 1;
         let tag = format!("t{}", self.next);
@@ -335,7 +336,7 @@ impl Client {
         self.answer(&tag).await
     }
 
-    /// Reads to the end of the connection.
+    /// Reads until the connection is closed.
     pub async fn end(&mut self) -> String {
         let mut all = String::new();
         while let Some(line) = self.line().await {

@@ -1,24 +1,24 @@
-//! What can go wrong: with a request, with a method, with one record.
+//! Request-level, method-level and record-level errors.
 
 use serde_json::{Value, json};
 
 use super::Object;
 
-/// The whole request is refused (RFC 8620 §3.6.1).
+/// An error that rejects the whole request (RFC 8620 §3.6.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RequestError {
-    /// Not JSON.
+    /// The body is not JSON, or its content type is not `application/json`.
     NotJson,
-    /// JSON of another shape.
+    /// The body is JSON but is not a Request object.
     NotRequest(String),
-    /// It uses what this server does not have.
+    /// The request uses a capability that this server does not support.
     UnknownCapability(String),
-    /// Beyond the limit of this name.
+    /// The request exceeds the named limit.
     Limit(&'static str),
 }
 
 impl RequestError {
-    /// As problem details (RFC 7807).
+    /// Returns the error as a problem details object (RFC 7807).
     pub fn problem(&self, status: u16) -> Value {
         let (kind, detail) = match self {
             Self::NotJson => ("notJSON", "the request is not JSON, or not called so".to_owned()),
@@ -35,65 +35,61 @@ impl RequestError {
     }
 }
 
-/// A method has failed (RFC 8620 §3.6.2).
+/// An error that fails one method call (RFC 8620 §3.6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MethodError {
-    /// Its type, as the RFCs spell it.
+    /// The error type, spelled as in the RFCs.
     pub kind: &'static str,
-    /// For people; may be empty.
+    /// A human-readable description, which may be empty.
     pub description: String,
 }
 
 impl MethodError {
-    /// Of this type.
     pub fn new(kind: &'static str, description: impl Into<String>) -> Self {
         Self { kind, description: description.into() }
     }
 
-    /// `invalidArguments`.
     pub fn invalid(description: impl Into<String>) -> Self {
         Self::new("invalidArguments", description)
     }
 
-    /// The arguments of the answer.
+    /// Returns the arguments of the `error` response.
     pub fn json(&self) -> Value {
         described(self.kind, &self.description).into()
     }
 }
 
-/// One record was not made, changed or destroyed (RFC 8620 §5.3).
+/// The reason why one record was not created, updated or destroyed (RFC 8620 §5.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetError(pub Object);
 
 impl SetError {
-    /// Of this type.
     pub fn new(kind: &str, description: impl AsRef<str>) -> Self {
         Self(described(kind, description.as_ref()))
     }
 
-    /// `notFound`.
     pub fn not_found() -> Self {
         Self::new("notFound", "")
     }
 
-    /// `forbidden`.
     pub fn forbidden(description: impl AsRef<str>) -> Self {
         Self::new("forbidden", description)
     }
 
-    /// `invalidProperties`.
+    /// Returns an `invalidProperties` error for one property.
     pub fn invalid(property: &str, description: impl AsRef<str>) -> Self {
         Self::new("invalidProperties", description).with("properties", json!([property]))
     }
 
-    /// With what its type has besides.
+    /// Adds a property that is specific to the error type.
     pub fn with(mut self, name: &str, value: Value) -> Self {
         self.0.insert(name.to_owned(), value);
         self
     }
 }
 
-/// Records before it may have been changed, so the method goes on and says of each what became of it.
+/// Earlier records may already have been changed, so the method continues and reports a result for
+/// each record.
 impl From<MethodError> for SetError {
     fn from(error: MethodError) -> Self {
         Self::new(error.kind, error.description)

@@ -1,10 +1,10 @@
-//! Patch objects (RFC 8620 §5.3).
+//! PatchObject handling (RFC 8620 §5.3).
 
 use serde_json::Value;
 
 use super::{Object, SetError, pointer::steps};
 
-/// The paths of a patch with their values, sorted. None of them lies within another.
+/// Returns the sorted paths of a patch with their values. Fails if one path is a prefix of another.
 pub fn patch_paths(patch: &Object) -> Result<Vec<(Vec<String>, &Value)>, SetError> {
     let mut paths: Vec<_> = patch.iter().map(|(path, value)| (steps(path), value)).collect();
     paths.sort_by(|one, other| one.0.cmp(&other.0));
@@ -14,7 +14,7 @@ pub fn patch_paths(patch: &Object) -> Result<Vec<(Vec<String>, &Value)>, SetErro
     }
 }
 
-/// Changes a record. After an error it is half changed.
+/// Applies a patch to a record. On error, the record may be partially modified.
 pub fn patch(record: &mut Object, patch: &Object) -> Result<(), SetError> {
     for (path, value) in patch_paths(patch)? {
         let Some((last, above)) = path.split_last() else { continue };

@@ -1,9 +1,9 @@
 //! JSON pointers (RFC 6901).
 
-/// No record is so deep.
+/// The maximum number of path segments. No record is nested this deeply.
 const MAX_STEPS: usize = 32;
 
-/// The names in a path without its first slash.
+/// Splits a pointer, given without its leading slash, into unescaped segments.
 pub(super) fn steps(path: &str) -> Vec<String> {
     path.splitn(MAX_STEPS, '/').map(|step| step.replace("~1", "/").replace("~0", "~")).collect()
 }

@@ -1,20 +1,21 @@
-//! Answers of a request, and arguments that are taken from them (RFC 8620 §3.7).
+//! The method responses of a request, and result references to them (RFC 8620 §3.7).
 
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{MethodError, Object, limits, pointer::steps};
 
-/// What one value is taken to cost in memory, besides its text.
+/// The estimated memory cost of one JSON value in bytes, excluding its text.
 const VALUE: usize = 32;
 
-/// The answers so far.
+/// The method responses that a request has produced so far.
 #[derive(Default)]
 pub struct Answers {
     all: Vec<(String, Value, String)>,
-    /// About so many bytes of them.
+    /// The estimated size of the responses in bytes.
     size: usize,
-    /// About so many bytes were looked at and copied for references: each may double what is there.
+    /// The estimated number of bytes traversed and copied for result references. Each reference can
+    /// double the size of the responses.
     taken: usize,
 }
 
@@ -27,18 +28,17 @@ struct Reference {
 }
 
 impl Answers {
-    /// One more.
     pub fn push(&mut self, name: String, arguments: Value, id: String) {
         self.size += size(&arguments);
         self.all.push((name, arguments, id));
     }
 
-    /// Whether no further method is to be run.
+    /// Returns whether the responses exceed the size limit, in which case no further method is run.
     pub fn is_full(&self) -> bool {
         self.size > limits::ANSWERS
     }
 
-    /// As `methodResponses`.
+    /// Returns the value of `methodResponses`.
     pub fn into_json(self) -> Value {
         let one = |(name, arguments, id): (String, Value, String)| {
             Value::Array(vec![name.into(), arguments, id.into()])
@@ -46,7 +46,7 @@ impl Answers {
         self.all.into_iter().map(one).collect()
     }
 
-    /// The arguments with values in place of references.
+    /// Replaces each result reference in `arguments` with the value that it refers to.
     pub fn resolve(&mut self, mut arguments: Object) -> Result<Object, MethodError> {
         let names: Vec<_> =
             arguments.keys().filter(|name| name.starts_with('#')).cloned().collect();

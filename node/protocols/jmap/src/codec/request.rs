@@ -1,4 +1,4 @@
-//! The request object (RFC 8620 §3.3).
+//! The Request object (RFC 8620 §3.3).
 
 use std::collections::BTreeMap;
 
@@ -6,45 +6,42 @@ use serde::Deserialize;
 
 use super::{Object, RequestError};
 
-/// What one request may be; the session says the same.
+/// Request limits. The Session object advertises those that RFC 8620 defines.
 pub mod limits {
-    /// Bytes of a request.
+    /// The maximum size of a request in bytes.
     pub const REQUEST: usize = 10_000_000;
-    /// Calls in it.
     pub const CALLS: usize = 32;
-    /// Records that one call gets.
     pub const GET: usize = 500;
-    /// Records that one call changes.
     pub const SET: usize = 500;
-    /// Ids in one answer to a query, and changes in one answer.
+    /// The maximum number of ids in one `/query` or `/changes` response.
     pub const IDS: usize = 5000;
-    /// Properties that one call asks for.
+    /// The maximum number of properties that one call may request.
     pub const PROPERTIES: usize = 200;
-    /// Requests of one user that a node works on at a time; as many uploads besides.
+    /// The maximum number of concurrent requests per user on one node. The same limit applies
+    /// separately to uploads.
     pub const AT_ONCE: usize = 8;
-    /// About so many bytes of answers end a request.
+    /// The approximate response size, in bytes, at which processing of a request stops.
     pub const ANSWERS: usize = 64 << 20;
 }
 
-/// One call of a method.
+/// One method call.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invocation {
-    /// Such as `Email/get`.
+    /// The method name, such as `Email/get`.
     pub name: String,
-    /// Its arguments.
     pub arguments: Object,
-    /// What its answers are known by.
+    /// The method call id, which the responses to this call repeat.
     pub id: String,
 }
 
-/// A request.
+/// A parsed JMAP request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// Capabilities.
+    /// The capabilities that the client uses.
     pub using: Vec<String>,
-    /// In order.
+    /// The method calls, in execution order.
     pub calls: Vec<Invocation>,
-    /// Ids by the names under which their records were made.
+    /// A map from creation id to record id.
     pub created: Option<BTreeMap<String, String>>,
 }
 
@@ -57,7 +54,7 @@ struct Sent {
 }
 
 impl Request {
-    /// Reads a body.
+    /// Parses a request body and enforces the size and call limits.
     pub fn read(bytes: &[u8]) -> Result<Self, RequestError> {
         if bytes.len() > limits::REQUEST {
             return Err(RequestError::Limit("maxSizeRequest"));

@@ -1,4 +1,4 @@
-//! Arguments and answers of the methods that every type has (RFC 8620 §5).
+//! Arguments and responses of the standard methods (RFC 8620 §5).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{MethodError, Object, SetError, limits};
 
-/// Those arguments that `T` knows.
+/// Deserialises the arguments that `T` defines and ignores the others.
 pub fn arguments<T: DeserializeOwned>(all: &Object) -> Result<T, MethodError> {
     T::deserialize(all).map_err(|why| MethodError::invalid(why.to_string()))
 }
@@ -16,17 +16,17 @@ fn too_large(most: usize, what: &str) -> MethodError {
     MethodError::new("requestTooLarge", format!("at most {most} {what} in one call"))
 }
 
-/// Arguments of `/get`.
+/// The arguments of `/get`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Get {
-    /// Which, each once; `None`: all.
+    /// The requested ids, without duplicates. `None` requests all records.
     pub ids: Option<Vec<String>>,
-    /// What of them; `None`: the usual.
+    /// The requested properties. `None` requests the default properties.
     pub properties: Option<Vec<String>>,
 }
 
 impl Get {
-    /// Within the limits.
+    /// Parses the arguments and enforces the limits on ids and properties.
     pub fn read(all: &Object) -> Result<Self, MethodError> {
         let mut get: Self = arguments(all)?;
         if get.properties.as_ref().is_some_and(|asked| asked.len() > limits::PROPERTIES) {
@@ -42,12 +42,12 @@ impl Get {
         Ok(get)
     }
 
-    /// Whether a property is asked for, where the usual ones are all.
+    /// Returns whether a property is requested, for a type that returns all properties by default.
     pub fn wants(&self, property: &str) -> bool {
         self.properties.as_ref().is_none_or(|asked| asked.iter().any(|one| one == property))
     }
 
-    /// Refuses properties that a type does not have.
+    /// Fails if a requested property is not in `known`.
     pub fn check(&self, known: &[&str]) -> Result<(), MethodError> {
         match self.properties.iter().flatten().find(|one| !known.contains(&one.as_str())) {
             Some(other) => Err(MethodError::invalid(format!("there is no property {other}"))),
@@ -55,7 +55,8 @@ impl Get {
         }
     }
 
-    /// The answer, of whole records with their `id`. Those that are not asked for are left out.
+    /// Builds the response from complete records, each with its `id`. Records and properties that
+    /// were not requested are omitted.
     pub fn answer(&self, state: &str, records: impl IntoIterator<Item = Value>) -> Value {
         let id = |record: &Value| record["id"].as_str().unwrap_or_default().to_owned();
         let (mut list, mut missing) = (Vec::new(), Vec::new());
@@ -81,17 +82,17 @@ impl Get {
     }
 }
 
-/// Arguments of `/changes`.
+/// The arguments of `/changes`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Changes {
-    /// What the client has.
+    /// The client's current state.
     pub since_state: String,
     max_changes: Option<usize>,
 }
 
 impl Changes {
-    /// Within the limits.
+    /// Parses the arguments and rejects a `maxChanges` of 0.
     pub fn read(all: &Object) -> Result<Self, MethodError> {
         let changes: Self = arguments(all)?;
         match changes.max_changes {
@@ -100,12 +101,12 @@ impl Changes {
         }
     }
 
-    /// Most ids in the answer.
+    /// Returns the maximum number of ids in the response.
     pub fn most(&self) -> usize {
         self.max_changes.unwrap_or(limits::IDS).min(limits::IDS)
     }
 
-    /// The answer, of what was made, changed and destroyed.
+    /// Builds the response from the created, updated and destroyed ids, in that order.
     pub fn answer(&self, state: &str, more: bool, ids: [Vec<String>; 3]) -> Value {
         let [created, updated, destroyed] = ids;
         json!({
@@ -114,7 +115,8 @@ impl Changes {
         })
     }
 
-    /// The answer for a type that keeps no history: nothing has changed, or the client gets all anew.
+    /// Builds the response for a type that has no change log. If the state has changed, this fails
+    /// with `cannotCalculateChanges` and the client must fetch all records again.
     pub fn none_but(&self, state: &str) -> Result<Value, MethodError> {
         match self.since_state == state {
             true => Ok(self.answer(state, false, Default::default())),
@@ -122,22 +124,22 @@ impl Changes {
         }
     }
 
-    /// `cannotCalculateChanges`.
+    /// Returns a `cannotCalculateChanges` error.
     pub fn forgotten() -> MethodError {
         MethodError::new("cannotCalculateChanges", "")
     }
 }
 
-/// Arguments of `/set`.
+/// The arguments of `/set`.
 #[derive(Clone, Debug, Default)]
 pub struct Set {
-    /// Only in this state.
+    /// If set, the call fails unless this is the current state.
     pub if_in_state: Option<String>,
-    /// New records by the client's names for them.
+    /// The records to create, by creation id.
     pub create: BTreeMap<String, Object>,
-    /// Patches by id.
+    /// The patches to apply, by record id.
     pub update: BTreeMap<String, Object>,
-    /// Ids.
+    /// The ids of the records to destroy.
     pub destroy: Vec<String>,
 }
 
@@ -151,7 +153,7 @@ struct SentSet {
 }
 
 impl Set {
-    /// Within the limits.
+    /// Parses the arguments and enforces `maxObjectsInSet`.
     pub fn read(all: &Object) -> Result<Self, MethodError> {
         let sent: SentSet = arguments(all)?;
         let set = Self {
@@ -166,7 +168,7 @@ impl Set {
         Ok(set)
     }
 
-    /// Begins the answer, if the state is the one that the client counts on.
+    /// Starts the response. Fails with `stateMismatch` if `ifInState` differs from `state`.
     pub fn begin(&self, state: &str) -> Result<SetAnswer, MethodError> {
         if self.if_in_state.as_ref().is_some_and(|wanted| wanted != state) {
             return Err(MethodError::new("stateMismatch", ""));
@@ -175,22 +177,23 @@ impl Set {
     }
 }
 
-/// The answer to `/set`, record by record.
+/// Builds the response to `/set` one record at a time.
 #[derive(Clone, Debug)]
 pub struct SetAnswer(Object);
 
 impl SetAnswer {
-    /// What the server gave a new record, with its `id`; or why there is none.
+    /// Adds the result of a creation: the server-set properties, including `id`, or the error.
     pub fn created(&mut self, name: &str, outcome: Result<Value, SetError>) {
         self.tell(("created", "notCreated"), name, outcome);
     }
 
-    /// What the server changed besides the patch, or null; or why nothing was changed.
+    /// Adds the result of an update: the properties that the server changed beyond the patch (null
+    /// if there are none), or the error.
     pub fn updated(&mut self, id: &str, outcome: Result<Value, SetError>) {
         self.tell(("updated", "notUpdated"), id, outcome);
     }
 
-    /// Whether a record is gone.
+    /// Adds the result of destroying a record.
     pub fn destroyed(&mut self, id: &str, outcome: Result<(), SetError>) {
         match outcome {
             Ok(()) => {
@@ -210,7 +213,7 @@ impl SetAnswer {
         self.0.entry(list).or_insert(json!({}))[id] = value;
     }
 
-    /// The whole answer.
+    /// Completes the response with the new state.
     pub fn end(mut self, state: &str) -> Value {
         for list in ["created", "updated", "destroyed", "notCreated", "notUpdated", "notDestroyed"]
         {
@@ -221,44 +224,42 @@ impl SetAnswer {
     }
 }
 
-/// One key of an order.
+/// One sort key of a query.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Comparator {
-    /// By what.
+    /// The property to sort by.
     pub property: String,
     is_ascending: Option<bool>,
-    /// For orders by a keyword.
+    /// The keyword, for sort properties such as `hasKeyword`.
     pub keyword: Option<String>,
 }
 
 impl Comparator {
-    /// Smallest first.
     pub fn is_ascending(&self) -> bool {
         self.is_ascending.unwrap_or(true)
     }
 }
 
-/// Arguments of `/query`.
+/// The arguments of `/query`.
 #[derive(Clone, Debug)]
 pub struct Query {
-    /// An operator or a condition.
+    /// A FilterOperator or a FilterCondition.
     pub filter: Option<Object>,
-    /// The first one counts most.
+    /// The sort keys, most significant first.
     pub sort: Vec<Comparator>,
-    /// Which part of the result.
     pub window: Window,
 }
 
-/// A part of the result of a query.
+/// The range of query results that the client requests.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Window {
-    /// From the beginning; below 0 from the end.
+    /// The index of the first result. A negative value counts from the end.
     pub position: Option<i64>,
-    /// Or from this id on.
+    /// The id from which the range is counted. It takes precedence over `position`.
     pub anchor: Option<String>,
-    /// So far behind it.
+    /// The offset of the first result from the anchor.
     pub anchor_offset: Option<i64>,
     limit: Option<usize>,
     calculate_total: Option<bool>,
@@ -271,10 +272,9 @@ struct SentQuery {
 }
 
 impl Query {
-    /// Most keys of an order.
     const KEYS: usize = 16;
 
-    /// Within the limits.
+    /// Parses the arguments and enforces the limit on sort keys.
     pub fn read(all: &Object) -> Result<Self, MethodError> {
         let SentQuery { filter, sort } = arguments(all)?;
         let sort = sort.unwrap_or_default();
@@ -286,17 +286,17 @@ impl Query {
 }
 
 impl Window {
-    /// Most ids in the answer.
+    /// Returns the maximum number of ids in the response.
     pub fn most(&self) -> usize {
         self.limit.unwrap_or(limits::IDS).min(limits::IDS)
     }
 
-    /// Whether the number of all is asked for.
+    /// Returns whether the client requested the total number of results.
     pub fn wants_total(&self) -> bool {
         self.calculate_total.unwrap_or(false)
     }
 
-    /// The answer, of a whole result.
+    /// Builds the response by selecting the requested range from the complete result list.
     pub fn cut(&self, state: &str, all: &[String]) -> Result<Value, MethodError> {
         let total = all.len() as i64;
         let first = match (&self.anchor, self.position.unwrap_or(0)) {
@@ -313,7 +313,7 @@ impl Window {
         Ok(self.answer(state, first as u64, &all[first..last], all.len() as u64))
     }
 
-    /// The answer, of the part that was asked for.
+    /// Builds the response from ids that are already limited to the requested range.
     pub fn answer(&self, state: &str, position: u64, ids: &[String], total: u64) -> Value {
         let mut answer = json!({
             "queryState": state, "canCalculateChanges": false, "position": position, "ids": ids,

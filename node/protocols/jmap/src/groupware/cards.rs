@@ -1,4 +1,5 @@
-//! Looking for cards, those of the company among them. Nothing is read for that but lists that are at hand.
+//! `ContactCard/query`, including the global address list. The search runs on the calendar
+//! service's cached card listings.
 
 use posthouse_calendar::Fault;
 use posthouse_groupware::js::{Field, Sought, Words};
@@ -80,7 +81,8 @@ pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
         + book.as_ref().map_or(0, |book| book.cards.len())
         < 1_000;
     let search = move |_: &_| {
-        // whoever types a name wants the first few
+        // Autocompletion needs only the first few matches, so the search stops early where the
+        // window allows it.
         let first = usize::try_from(window.position.unwrap_or(0)).ok();
         let first = first.filter(|_| window.anchor.is_none() && !window.wants_total());
         let most = first.map_or(usize::MAX, |first| first.saturating_add(window.most()));

@@ -1,4 +1,4 @@
-//! States of records, and what has changed since one.
+//! State strings for groupware records, and the `/changes` method.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,15 +18,16 @@ use crate::{
     serve::{Account, Answer, Call, Context, States, Viewer},
 };
 
-/// What a state is made of. All folders of a mailbox count by one modseq.
+/// The components of a state string. All folders of a mailbox share one modseq counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct State {
     pub(super) modseq: ModSeq,
-    /// Objects of all kinds in these folders. What is told of changes has to add up to it.
+    /// The number of objects of all kinds in the folders. The reported changes must be consistent
+    /// with this count.
     count: u64,
-    /// Which folders, with which rights.
+    /// A digest of the visible folders and the viewer's rights to them.
     sight: String,
-    /// The state of the company's address book, or nothing.
+    /// The state of the global address list, or an empty string.
     company: String,
 }
 
@@ -81,7 +82,8 @@ pub(super) async fn states(
         return Ok(Vec::new());
     }
     let all = context.places(viewer, account).await?;
-    // news of mail must not wait until 100,000 cards are made anew
+    // The cached state is used, so that push notifications for mail do not wait while up to 100,000
+    // cards are regenerated.
     let company = context.planner.last_company(&viewer.identity.account);
     let of = |kind: Kind| {
         let (places, (folder, record)) = (of_kind(&all, kind), kind.names());
@@ -100,7 +102,8 @@ pub(super) async fn changes(call: &mut Call, arguments: Object, kind: Kind) -> A
     let since = since.ok_or_else(Changes::forgotten)?;
     let (mut there, mut gone) = (BTreeMap::new(), BTreeMap::<ModSeq, ObjectRow>::new());
     for place in places.iter().filter(|place| place.folder.modseq > since.modseq) {
-        // which of them were busy times before is not known
+        // With free/busy access only, it is not known which of the objects counted as busy time in
+        // the old state.
         if place.veil.is_some() {
             return Err(Changes::forgotten());
         }
@@ -111,7 +114,7 @@ pub(super) async fn changes(call: &mut Call, arguments: Object, kind: Kind) -> A
                 .map(|row| (row.id, row)),
         );
         for one in rows(&call.context.planner, place, Which::Gone(since.modseq)).await? {
-            // the earlier ones of an object were left by moves
+            // Only the latest tombstone of an object is kept. Earlier ones were left by moves.
             if gone.get(&one.row.born).is_none_or(|known| known.modseq < one.row.modseq) {
                 gone.insert(one.row.born, one.row);
             }
@@ -120,7 +123,8 @@ pub(super) async fn changes(call: &mut Call, arguments: Object, kind: Kind) -> A
     let alive: BTreeSet<ModSeq> = there.values().map(|row| row.born).collect();
     gone.retain(|born, _| *born <= since.modseq && !alive.contains(born));
     let (new, old): (Vec<_>, Vec<_>) = there.into_values().partition(|row| row.born > since.modseq);
-    // a name that is used again hides what had it before; and others do not see where something was moved to
+    // Reusing a resource name hides the tombstone of the previous object, and a sharee cannot see
+    // where an object was moved to.
     let adds_up = since.count.checked_add(new.len() as u64) == Some(now.count + gone.len() as u64);
     if !adds_up || !gone.is_empty() && !call.account.is_own() {
         return Err(Changes::forgotten());
@@ -133,7 +137,8 @@ pub(super) async fn changes(call: &mut Call, arguments: Object, kind: Kind) -> A
         let book = call.context.planner.company(&call.viewer.identity.account).await?;
         let names = book.since(&since.company).ok_or_else(Changes::forgotten)?;
         let [created, _, destroyed] = &mut ids;
-        // the book does not remember who was in it: a client that gets a card anew is right either way
+        // The global address list does not track earlier membership. Reporting a changed card as
+        // created makes the client fetch it, which is correct in both cases.
         for name in names {
             let id = name.strip_suffix(".vcf").and_then(|id| id.parse().ok());
             let list = if book.card(name).is_some() { &mut *created } else { &mut *destroyed };

@@ -1,10 +1,10 @@
-//! Filters of queries (RFC 8620 §5.5), as trees of single conditions.
+//! Query filters (RFC 8620 §5.5), represented as trees of single conditions.
 
 use serde_json::Value;
 
 use crate::codec::{MethodError, Object};
 
-/// Most conditions and operators of one filter.
+/// The maximum number of conditions and operators in one filter.
 const MAX: usize = 100;
 
 pub(super) enum Filter<C> {
@@ -14,7 +14,8 @@ pub(super) enum Filter<C> {
     Is(C),
 }
 
-/// Makes a condition of a name and a value; `None` if it cannot.
+/// Parses a condition from its name and value. Returns `None` if the condition is unsupported or
+/// invalid.
 type Reader<'r, C> = &'r dyn Fn(&str, &Value) -> Option<C>;
 
 impl<C> Filter<C> {
@@ -66,7 +67,8 @@ impl<C> Filter<C> {
         }
     }
 
-    /// Conditions that hold for all that is found: they say where to look.
+    /// Returns the conditions that every result must satisfy. Callers use them to narrow the
+    /// search.
     pub(super) fn needed(&self) -> Vec<&C> {
         match self {
             Self::All(parts) => parts.iter().flat_map(Self::needed).collect(),
@@ -76,7 +78,7 @@ impl<C> Filter<C> {
     }
 }
 
-/// The ids of a condition that names one folder, or several.
+/// Parses a condition value that is a folder id or an array of folder ids.
 pub(super) fn folders(call: &crate::serve::Call, value: &Value) -> Option<Vec<String>> {
     let all = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
     all.iter().map(|id| Some(call.id(id.as_str()?).to_owned())).collect()

@@ -1,4 +1,4 @@
-//! Calendars, lists of tasks, notebooks and address books.
+//! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
     Fault, Place,
@@ -19,14 +19,15 @@ use crate::{
     serve::{Account, Answer, Call, Context},
 };
 
-/// Longest name in bytes.
+/// The maximum length of a folder name in bytes.
 const MAX_NAME: usize = 255;
 
 fn description(kind: Kind) -> Name {
     if kind == Kind::Card { property::BOOK_DESCRIPTION } else { property::DESCRIPTION }
 }
 
-/// `#rrggbb`, of what may have two more digits; or a name of CSS.
+/// Validates and normalises a hexadecimal colour or a CSS colour name. The alpha digits of
+/// `#rrggbbaa` are dropped.
 fn color(text: &str) -> Option<String> {
     let is_right = match text.strip_prefix('#') {
         Some(digits) => {
@@ -134,7 +135,8 @@ async fn find(call: &Call, kind: Kind, id: &str) -> Result<Place, SetError> {
     call.place(&call.places(kind).await?, id).cloned().ok_or_else(SetError::not_found)
 }
 
-/// What has to be stored for a record to read as `new`. `access` is that of the viewer, if it is somebody else's.
+/// Returns the property changes that turn the record `old` into `new`. `access` is the viewer's
+/// access if the folder belongs to another user.
 fn properties(
     call: &Call,
     (kind, access): (Kind, Option<Access>),
@@ -266,7 +268,8 @@ async fn update(call: &Call, kind: Kind, id: &str, changes: &Object) -> Result<(
     Ok(())
 }
 
-/// A calendar that takes tasks too looks like a list of them, but its events would go, or be shared, with it.
+/// Fails if the folder's primary use is not `kind`. A calendar that also accepts tasks appears as a
+/// task list, but deleting or sharing that list would also affect its events.
 fn is_whole(place: &Place, kind: Kind) -> Result<(), SetError> {
     match place.folder.purpose == kind.purpose() {
         true => Ok(()),

@@ -1,4 +1,4 @@
-//! The four kinds of records, and their ids.
+//! The four kinds of groupware records, and their ids.
 
 use posthouse_directory::AccountId;
 use posthouse_groupware::js::{local_time, written_time};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::serve::Account;
 
-/// The id of the company's address book.
+/// The AddressBook id of the global address list (GAL).
 pub(super) const COMPANY: &str = "company";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(super) enum Kind {
 impl Kind {
     pub(super) const ALL: [Self; 4] = [Self::Event, Self::Task, Self::Note, Self::Card];
 
-    /// The type of its folders, and its own.
+    /// Returns the JMAP type names of the folder and of the record.
     pub(super) fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Event => ("Calendar", "CalendarEvent"),
@@ -57,7 +57,7 @@ impl Kind {
         folder.takes(self.stored())
     }
 
-    /// The property that says where a record is.
+    /// Returns the name of the property that identifies a record's folder.
     pub(super) fn place(self) -> &'static str {
         match self {
             Self::Event => "calendarIds",
@@ -67,7 +67,7 @@ impl Kind {
         }
     }
 
-    /// Its value for a folder.
+    /// Returns the value of the folder property for the given folder id.
     pub(super) fn placed(self, folder: &str) -> Value {
         match self {
             Self::Event | Self::Card => json!({ folder: true }),
@@ -75,7 +75,7 @@ impl Kind {
         }
     }
 
-    /// A name for a new object.
+    /// Generates a resource name for a new object.
     pub(super) fn fresh_name(self) -> String {
         let ending = if self == Self::Card { "vcf" } else { "ics" };
         format!("{}.{ending}", posthouse_directory::fresh_id())
@@ -86,7 +86,7 @@ pub(super) fn folder_id(folder: FolderId) -> String {
     format!("f{}", folder.0)
 }
 
-/// An object, or the date of it that has this `recurrenceId`.
+/// The id of a stored object, or of one of its occurrences, identified by `recurrenceId`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id {
     pub(super) object: ObjectId,
@@ -119,12 +119,12 @@ impl std::fmt::Display for Id {
     }
 }
 
-/// The id of somebody's card in the company's address book.
+/// Returns the id of an account's card in the global address list.
 pub(super) fn colleague_id(account: AccountId) -> String {
     Account::id_of(account).replacen('a', "c", 1)
 }
 
-/// The other way.
+/// Returns the account that a card id from the global address list refers to.
 pub(super) fn colleague_of(id: &str) -> Option<AccountId> {
     Account::owner_of(&format!("a{}", id.strip_prefix('c')?))
 }

@@ -1,4 +1,4 @@
-//! The events of an invitation, or of a file.
+//! `CalendarEvent/parse`: extracts the events from an invitation or an iCalendar file.
 
 use posthouse_calendar::{Fault, Planner};
 use posthouse_groupware::{Calendar, MAX_SIZE, Zones, files, js::Entry};

@@ -1,4 +1,4 @@
-//! Who the owner of a calendar is among participants, and when somebody has time.
+//! ParticipantIdentity methods, and free/busy lookup with `Principal/getAvailability`.
 
 use posthouse_calendar::{Fault, LONGEST};
 use posthouse_directory::Kind as Sort;
@@ -51,7 +51,8 @@ pub(super) async fn availability(call: &mut Call, arguments: Object) -> Answer {
         return Err(too_large());
     }
     let viewer = &call.viewer.identity.account;
-    // whom the address book does not show cannot be found out so either
+    // An account that is hidden from the address book must not be discoverable through this method
+    // either.
     let who = Account::owner_of(&question.id)
         .filter(|id| *id == viewer.id || planner.colleague(viewer, *id).is_some());
     let who = who.and_then(|id| planner.directory.account(id));

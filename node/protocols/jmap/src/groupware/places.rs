@@ -1,4 +1,4 @@
-//! The folders of an account as the viewer sees them, and finding objects there.
+//! Looks up the groupware folders of an account that the viewer can see, and the objects in them.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Context {
-    /// Of all kinds.
+    /// Returns the visible folders of all kinds, ordered by id.
     pub(super) async fn places(
         &self,
         viewer: &Viewer,
@@ -40,9 +40,9 @@ impl Context {
     }
 }
 
-/// Those for a kind. The one that new records go to comes first.
+/// Returns the folders that accept `kind`. The default folder for new records comes first.
 pub(super) fn of_kind(all: &[Place], kind: Kind) -> Vec<Place> {
-    // busy times tell of events only
+    // Free/busy access applies only to events.
     let is_it = |place: &&Place| {
         kind.is_kept_in(&place.folder) && (kind == Kind::Event || place.veil.is_none())
     };
@@ -56,17 +56,18 @@ impl Call {
         Ok(of_kind(&self.context.places(&self.viewer, &self.account).await?, kind))
     }
 
-    /// The folder of this id.
+    /// Returns the folder with the given id or creation id.
     pub(super) fn place<'p>(&self, places: &'p [Place], id: &str) -> Option<&'p Place> {
         places.iter().find(|place| folder_id(place.folder.id) == self.id(id))
     }
 
-    /// Whether the company's address book is among the folders.
+    /// Returns whether the folders of `kind` include the global address list.
     pub(super) fn has_company(&self, kind: Kind) -> bool {
         kind == Kind::Card && self.account.is_own()
     }
 
-    /// The zones that the argument `timeZone` asks for.
+    /// Returns the time zone context that the `timeZone` argument selects, if the argument is
+    /// present.
     pub(super) fn asked_zones(
         &self,
         arguments: &codec::Object,
@@ -80,7 +81,7 @@ impl Call {
     }
 }
 
-/// Objects of a folder without their bytes.
+/// Returns the selected objects of a folder without their content.
 pub(super) async fn rows(
     planner: &Planner,
     place: &Place,
@@ -95,7 +96,7 @@ pub(super) async fn rows(
     Ok(all)
 }
 
-/// An object with its bytes, and where it is.
+/// Returns an object, including its content, and the folder that contains it.
 pub(super) async fn find<'p>(
     planner: &Planner,
     (places, kind): (&'p [Place], Kind),
@@ -111,7 +112,7 @@ pub(super) async fn find<'p>(
     Ok(None)
 }
 
-/// The ids of all objects of a kind, if they are no more than so many.
+/// Returns the ids of all objects of a kind. Fails if there are more than `max`.
 pub(super) async fn all_ids(
     planner: &Planner,
     (places, kind): (&[Place], Kind),
@@ -128,7 +129,7 @@ pub(super) async fn all_ids(
     Ok(all)
 }
 
-/// Stands for a text in a state.
+/// Returns a short hash of `text` for use in a state string.
 pub(super) fn digest(text: &str) -> String {
     blake3::hash(text.as_bytes()).to_hex()[..16].to_owned()
 }

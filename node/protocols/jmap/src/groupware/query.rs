@@ -1,4 +1,5 @@
-//! Looking for events, tasks and notes. The store leaves out what lies at other times, so only the rest is read.
+//! `/query` for events, tasks and notes. The store filters by time range, so only objects in the
+//! range are parsed.
 
 use std::{cell::LazyCell, cmp::Ordering, sync::Arc};
 
@@ -21,9 +22,9 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// Most records that one query finds.
+/// The maximum number of records that one query may match.
 const MAX_FOUND: usize = 200_000;
-/// Before and after all dates, and still fit to count with.
+/// A span that contains every date and is small enough not to overflow in arithmetic.
 const EVER: Span = Span { from: -(1 << 40), to: 1 << 40 };
 const TEXTS: &[&str] = &["title", "description", "locations", "participants", "keywords"];
 
@@ -33,7 +34,8 @@ enum Condition {
     Before(i64),
     Equals(&'static str, String),
     Words(&'static [&'static str], Sought),
-    /// Words in a participant who is the organiser, or not.
+    /// Matches text in a participant. The flag selects the organiser (`true`) or the other
+    /// participants (`false`).
     Person(bool, Sought),
 }
 
@@ -57,7 +59,7 @@ fn condition(call: &Call, zones: &Zones, name: &str, value: &Value) -> Option<Co
     })
 }
 
-/// What people have written in a property.
+/// Returns the user-entered texts of a property.
 fn texts<'v>(name: &str, value: &'v Value) -> Vec<&'v str> {
     match value {
         Value::String(text) => vec![text],
@@ -91,19 +93,19 @@ fn says(condition: &Condition, record: &Value) -> bool {
     }
 }
 
-/// By what a record is put in order.
+/// The value by which a record is sorted.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     Moment(i64),
     Text(String),
-    /// Comes last.
+    /// The record has no value for the key. This variant sorts last.
     Missing,
 }
 
 struct Search {
     filter: Filter<Condition>,
     sort: Vec<Comparator>,
-    /// Where all that is found has a date.
+    /// The time range in which every result must have an occurrence.
     span: Option<Span>,
     expands: bool,
 }
@@ -189,7 +191,7 @@ pub(super) async fn query(call: &mut Call, arguments: Object, kind: Kind) -> Ans
     }
     let expands =
         kind == Kind::Event && arguments.get("expandRecurrences") == Some(&Value::Bool(true));
-    // a year has an hour more at times
+    // A daylight saving transition can make a year one hour longer.
     if expands && span.to - span.from > LONGEST + 3600 {
         return Err(MethodError::invalid(
             "expandRecurrences needs after and before, at most 366 days apart",

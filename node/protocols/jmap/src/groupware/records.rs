@@ -1,4 +1,5 @@
-//! Events, tasks, notes and cards as the viewer may see them.
+//! Converts events, tasks, notes and cards to JMAP records, limited to what the viewer may see, and
+//! implements `/get`.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// How objects of one folder are shown.
+/// Converts the objects of one folder to JMAP records.
 #[derive(Clone)]
 pub(super) struct Sight {
     pub(super) kind: Kind,
@@ -29,13 +30,14 @@ pub(super) struct Sight {
 }
 
 impl Sight {
-    /// With the zone that was asked for, or else that of the calendar.
+    /// Creates a reader that uses the requested time zone, or else the calendar's time zone.
     pub(super) fn new(planner: &Planner, kind: Kind, place: &Place, zones: Option<&Zones>) -> Self {
         let zones = zones.cloned().unwrap_or_else(|| planner.zones_of(place));
         Self { kind, place: place.clone(), zones }
     }
 
-    /// `None`: it cannot be read.
+    /// Parses the object as the viewer may see it and passes it to `action`. Returns `None` if it
+    /// cannot be parsed.
     pub(super) fn with_entry<T>(
         &self,
         object: &Stored,
@@ -46,7 +48,7 @@ impl Sight {
         Some(look(&Entry::new(&calendar, &self.zones)?))
     }
 
-    /// The record of an object, or of a date of it, with when it is.
+    /// Returns the record of an object or of one occurrence, together with its time span.
     pub(super) fn of_entry(
         &self,
         planner: &Planner,
@@ -91,7 +93,7 @@ impl Sight {
         record
     }
 
-    /// Hands over the records of these ids of one object, one by one.
+    /// Calls `emit` with the record for each of `ids`, which all refer to the same object.
     pub(super) fn each(
         &self,
         planner: &Planner,
@@ -111,7 +113,7 @@ impl Sight {
     }
 }
 
-/// What one call has found so far.
+/// The results that one `/get` call has collected so far.
 struct Found {
     get: Get,
     wanted: BTreeMap<ObjectId, Vec<Id>>,

@@ -1,4 +1,4 @@
-//! Rights to a folder as JMAP spells them (RFC 9670). There are four steps of them.
+//! Maps between JMAP folder rights (RFC 9670) and the four access levels.
 
 use posthouse_calendar::Place;
 use posthouse_directory::{Access, AccountId, Directory};
@@ -26,7 +26,7 @@ fn steps(kind: Kind) -> &'static [(&'static str, Access)] {
     if kind == Kind::Card { OF_BOOKS } else { OF_CALENDARS }
 }
 
-/// `None` is the owner.
+/// Returns the rights object for an access level. `None` stands for the owner.
 pub(super) fn rights(kind: Kind, access: Option<Access>) -> Value {
     let has = |(name, needed): &(&str, Access)| {
         ((*name).to_owned(), json!(access.is_none_or(|own| own >= *needed)))
@@ -44,14 +44,15 @@ pub(super) fn share_with(directory: &Directory, place: &Place, kind: Kind) -> Va
     if all.is_empty() { Value::Null } else { all.into() }
 }
 
-/// A right that is less than a whole step does not give that step.
+/// Returns the access level that a rights object grants. A right that covers only part of a level
+/// does not grant that level.
 fn access(kind: Kind, rights: &Value) -> Option<Access> {
     let is_part = |name: &str| ["mayWriteOwn", "mayUpdatePrivate", "mayRSVP"].contains(&name);
     let given = steps(kind).iter().filter(|(name, _)| rights[*name] == true && !is_part(name));
     given.map(|(_, access)| *access).max()
 }
 
-/// What differs between two values of `shareWith`.
+/// Returns the share changes between two values of `shareWith`.
 pub(super) fn changes(
     call: &Call,
     kind: Kind,
@@ -70,7 +71,8 @@ pub(super) fn changes(
         if before == after {
             continue;
         }
-        // whom the address book does not show cannot be found out so either
+        // An account that is hidden from the address book must not be discoverable through sharing
+        // either.
         let who = Account::owner_of(id).and_then(|who| match before {
             Some(_) => Some(who),
             None => directory.sharee(&who.0.to_string(), sight).ok(),

@@ -1,4 +1,4 @@
-//! Making, changing and removing events, tasks, notes and cards.
+//! `/set` for events, tasks, notes and cards.
 
 use std::collections::BTreeSet;
 
@@ -25,12 +25,13 @@ use crate::{
 
 const READ_ONLY: &str = "The company's address book is made of its directory.";
 
-/// One call of `/set`.
+/// The state of one `/set` call.
 struct Setting<'c> {
     call: &'c Call,
     kind: Kind,
     tells: bool,
-    /// With `ifInState`: what has changed after this is not touched, unless this call has changed it.
+    /// The modseq of `ifInState`, if given. An object that changed after it is not modified, unless
+    /// this call made that change.
     seen: Option<ModSeq>,
     changed: BTreeSet<ObjectId>,
 }
@@ -58,7 +59,7 @@ pub(super) async fn set(call: &mut Call, arguments: Object, kind: Kind) -> Answe
     Ok(answer.end(&call.state(&call.places(kind).await?, kind).await?.to_string()))
 }
 
-/// What a record has that a client has not said so.
+/// Returns the properties of `record` that differ from those the client submitted.
 pub(super) fn besides(mut record: Value, said: &Value) -> Value {
     if let Some(all) = record.as_object_mut() {
         all.retain(|name, value| said.get(name) != Some(value));
@@ -66,7 +67,7 @@ pub(super) fn besides(mut record: Value, said: &Value) -> Value {
     record
 }
 
-/// The bytes of an upload, or of a part of a message.
+/// Reads an uploaded blob or a message part.
 pub(super) async fn blob(call: &Call, id: &str) -> Result<Option<Bytes>, MethodError> {
     blobs::read(&Mail::of(call).await?, id).await
 }
@@ -76,7 +77,7 @@ impl Setting<'_> {
         &self.call.context.planner
     }
 
-    /// The folder that a record names, if the viewer may put something there.
+    /// Returns the folder that a record specifies, provided that the viewer may write to it.
     fn target<'p>(&self, places: &'p [Place], record: &Value) -> Result<&'p Place, SetError> {
         let id = match &record[self.kind.place()] {
             Value::Object(all) if all.len() == 1 => {
@@ -94,7 +95,7 @@ impl Setting<'_> {
         Ok(place)
     }
 
-    /// Photos that were uploaded become part of the card.
+    /// Embeds uploaded photos in a card or in a patch to a card.
     async fn with_photos(&self, mut said: Object) -> Result<Object, SetError> {
         if self.kind == Kind::Card {
             let mut room = posthouse_groupware::MAX_SIZE;
@@ -124,7 +125,7 @@ impl Setting<'_> {
             let keeping =
                 Keeping { name: name.clone(), before: None, text: text.into(), tells: self.tells };
             match self.planner().keep(&self.call.viewer.identity.account, place, keeping).await {
-                // somebody else has booked the room at this moment
+                // Another user booked the room concurrently, so the loop retries.
                 Err(Fault::Refused(Refusal::Changed)) => {}
                 Err(Fault::Refused(Refusal::SameIdent(other))) => {
                     return Err(self.exists(place, Which::Names(vec![other])).await?);
@@ -140,7 +141,8 @@ impl Setting<'_> {
         Err(Fault::contended().into())
     }
 
-    /// The refusal of what has the UID of another one.
+    /// Returns the `alreadyExists` error for a UID conflict, with the id of the conflicting object
+    /// if there is one.
     async fn exists(&self, place: &Place, which: Which) -> Result<SetError, Fault> {
         let other = self.planner().portion(place, (which, false), String::new()).await?.0.pop();
         let refusal =
@@ -149,7 +151,8 @@ impl Setting<'_> {
             .with("existingId", json!(other.map(|other| Id::whole(other.row.id).to_string()))))
     }
 
-    /// What the server has made otherwise than it was said. The change holds, also if that cannot be found out.
+    /// Reads a record back and returns the properties that differ from those submitted. The change
+    /// remains committed even if this read fails.
     async fn told(&mut self, place: &Place, id: Id, said: Value) -> Option<Value> {
         self.changed.insert(id.object);
         let which = (Which::Ids(vec![id.object]), true);
@@ -166,7 +169,8 @@ impl Setting<'_> {
         self.planner().work(false, read).await.ok()?
     }
 
-    /// Patches a record, or removes it. If somebody else comes between, it begins anew with what that one has left.
+    /// Applies a patch to a record, or destroys the record if `patch` is `None`. After a concurrent
+    /// modification, it retries with the new version.
     async fn change(&mut self, id: &str, patch: Option<Object>) -> Result<Value, SetError> {
         if colleague_of(id).is_some() && self.call.has_company(self.kind) {
             return Err(SetError::forbidden(READ_ONLY));

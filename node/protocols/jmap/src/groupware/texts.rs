@@ -1,4 +1,4 @@
-//! The text that a new record, or a patch, leads to.
+//! Generates the iCalendar or vCard content for a new or patched record.
 
 use axum::body::Bytes;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -17,15 +17,15 @@ use super::{
 use crate::codec::{self, Object, SetError};
 
 const ORGANIZER: &str = "organizerCalendarAddress";
-/// Longest UID in bytes.
+/// The maximum length of a UID in bytes.
 const MAX_UID: usize = 1000;
 
-/// With neither of both, the object goes.
+/// The result of changing a record. If both fields are `None`, the object is deleted.
 #[derive(Default)]
 pub(super) struct Changed {
-    /// What is stored instead.
+    /// The new content of the object, if it changes.
     pub(super) text: Option<Bytes>,
-    /// The record as the client wants it; `None` if it is removed.
+    /// The record as the client requested it, or `None` if the record is destroyed.
     pub(super) record: Option<Value>,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn made(
     Ok(js::new_entry(sight.kind.stored(), &uid, &wanted, &sight.zones, planner.now())?)
 }
 
-/// Adds what follows from that which a client has said.
+/// Adds the properties that follow from those the client submitted, such as the organiser.
 fn complete(
     planner: &Planner,
     sight: &Sight,
@@ -71,7 +71,8 @@ fn complete(
         ));
     }
     let people = wanted["participants"].as_object().filter(|all| !all.is_empty());
-    // an imported event may list people whom nobody has invited: moving it invites none of them
+    // An imported event may list participants who were never invited. Rescheduling it must not
+    // invite them.
     let invites = |all: &&Object| {
         !old[ORGANIZER].is_null() || all.keys().any(|key| old["participants"].get(key).is_none())
     };
@@ -87,7 +88,8 @@ fn complete(
 
 fn patched(old: &Value, patch: &Object) -> Result<Value, SetError> {
     let mut new = old.as_object().cloned().unwrap_or_default();
-    // a client cannot know that a record has none of these yet
+    // A client cannot know that a map property is still absent, so the map is created before its
+    // entry is patched.
     for (map, _) in
         patch.keys().filter_map(|path| path.split_once('/')).filter(|(_, key)| !key.contains('/'))
     {
@@ -105,13 +107,13 @@ fn patched(old: &Value, patch: &Object) -> Result<Value, SetError> {
     }
 }
 
-/// Whether more than the folder is another.
+/// Returns whether the records differ in any property other than the folder.
 fn differs(kind: Kind, old: &Value, new: &Value) -> bool {
     let mut names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Object::keys);
     names.any(|name| name != kind.place() && old[name] != new[name])
 }
 
-/// Without a patch, a single date is removed.
+/// Applies a patch to an object or an occurrence. Without a patch, it removes the occurrence.
 pub(super) fn changed(
     planner: &Planner,
     sight: &Sight,
@@ -159,7 +161,8 @@ pub(super) fn changed(
     sight.with_entry(object, change).unwrap_or_else(|| Err(SetError::not_found()))
 }
 
-/// The entries of `media` in a card, or in a patch, that name an upload.
+/// Returns the `media` entries of a card or a patch that refer to an uploaded blob, each with its
+/// blob id.
 pub(super) fn photos(said: &mut Object) -> Vec<(&mut Value, String)> {
     let entries = said.iter_mut().flat_map(|(path, value)| match path.as_str() {
         "media" => value.as_object_mut().into_iter().flat_map(Object::values_mut).collect(),

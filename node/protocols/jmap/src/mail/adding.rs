@@ -1,4 +1,4 @@
-//! New emails: written from properties, imported, copied.
+//! Creates emails by composing them from properties, by importing them or by copying them.
 
 use std::collections::BTreeMap;
 
@@ -28,11 +28,11 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// One call that changes emails.
+/// The state of one method call that modifies emails.
 pub(super) struct Changing {
     pub(super) mail: Mail,
     pub(super) answer: SetAnswer,
-    /// The first change is made in this state only.
+    /// The state that the first change requires, from `ifInState`.
     pub(super) only_in: Option<ModSeq>,
     pub(super) state: ModSeq,
     pub(super) has_changed: bool,
@@ -54,7 +54,9 @@ impl Changing {
         (self.only_in, self.state, self.has_changed) = (None, state, true);
     }
 
-    /// While nothing is changed, what is not the record's fault ends the call: a draft that is not stored does not replace the old one.
+    /// Turns a state mismatch or server failure into a method error if nothing has been changed
+    /// yet. The call then stops, so the old draft is not destroyed when its replacement could not
+    /// be stored.
     pub(super) fn or_fail<T>(
         &self,
         outcome: Result<T, SetError>,
@@ -84,7 +86,7 @@ impl Changing {
         self.answer.end(&self.mail.state(self.state))
     }
 
-    /// Of the methods that only create.
+    /// Completes the response of a method that only creates records.
     fn end_created(self) -> Value {
         let mut answer = self.end();
         if let Some(all) = answer.as_object_mut() {
@@ -95,7 +97,7 @@ impl Changing {
         answer
     }
 
-    /// Where an email goes and how, with an empty message.
+    /// Returns a new email with its folder, keywords and received time set, and an empty message.
     fn place(
         &self,
         call: &Call,
@@ -142,7 +144,7 @@ impl Changing {
         }))
     }
 
-    /// `Email/set`.
+    /// Composes and stores a message for `Email/set`.
     pub(super) async fn write(&mut self, call: &Call, email: &Object) -> Result<Value, SetError> {
         let (context, most) = (&call.context, most_bytes(&call.context));
         let too_large = || SetError::new("tooLarge", format!("a message has at most {most} bytes"));
@@ -171,7 +173,7 @@ impl Changing {
             return Err(too_large());
         }
         let mut created = self.add(new, letter.bytes.clone()).await?;
-        // the blobs of its parts are new ones
+        // The parts of the stored message have new blob ids, which the client needs.
         let place = self.mail.place(created["blobId"].as_str().unwrap_or_default().to_owned());
         let tell = move || {
             let mut told = Object::new();
@@ -213,7 +215,7 @@ impl Changing {
     }
 }
 
-/// Refuses all properties but this one and those that say where an email goes.
+/// Rejects all properties except `source`, `mailboxIds`, `keywords` and `receivedAt`.
 fn only(email: &Object, source: &str) -> Result<(), SetError> {
     let other = email
         .keys()
@@ -229,7 +231,7 @@ pub(super) fn too_many_folders() -> SetError {
     SetError::new("tooManyMailboxes", "a message is in one folder")
 }
 
-/// The folder that `mailboxIds` names.
+/// Returns the folder that `mailboxIds` specifies. An email is in exactly one folder.
 pub(super) fn one_folder(call: &Call, ids: &Value) -> Result<FolderId, SetError> {
     let all = ids.as_object().filter(|all| all.values().all(|value| *value == true));
     match all.map(|all| all.keys().collect::<Vec<_>>()).as_deref() {
@@ -239,7 +241,7 @@ pub(super) fn one_folder(call: &Call, ids: &Value) -> Result<FolderId, SetError>
     }
 }
 
-/// When the newest Received field was written.
+/// Returns the timestamp of the most recent Received header field.
 fn last_hop(message: &[u8]) -> Option<Timestamp> {
     let header = Header::of(message.get(..1 << 16).unwrap_or(message));
     let text = header.text(&header.all("Received").next()?);

@@ -1,7 +1,8 @@
-//! Blobs (RFC 8620 §6): messages, uploads, and parts of either.
+//! Blobs (RFC 8620 §6): messages, uploads, and their MIME parts.
 //!
-//! `m7` is the message of the email `e7`, `u` and a hash an upload, and `-2` behind one of them its second part. Uploads lie in the
-//! uploader's own mailbox, whichever account they are for, so nobody else gets at them.
+//! The blob id `m7` is the message of the email `e7`, and `u` followed by a hash is an upload. The
+//! suffix `-2` selects the second part of either. Uploads are stored in the uploader's own mailbox,
+//! whichever account they are intended for, so no other user can access them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +17,17 @@ use crate::{
     serve::{Answer, Call, Context, Viewer},
 };
 
-/// Messages within messages.
+/// The maximum nesting depth of messages in a blob id.
 const MAX_DEPTH: usize = 8;
-/// The parts of a new message come from no more bytes than so many of the largest messages have.
+/// Limits the data read to collect the parts of a new message, as a multiple of the maximum message
+/// size.
 const MAX_SOURCES: usize = 4;
 
 pub(crate) fn of_email(id: EmailId) -> String {
     format!("m{}", id.0)
 }
 
-/// Keeps bytes for a day, and says their id.
+/// Stores an upload for one day and returns its blob id.
 pub(crate) async fn store(
     context: &Context,
     viewer: &Viewer,
@@ -35,7 +37,7 @@ pub(crate) async fn store(
     Ok(format!("u{}", blake3::Hash::from(own.upload(bytes).await?.0).to_hex()))
 }
 
-/// The bytes of a blob, if the viewer may read them.
+/// Returns the content of a blob if the viewer may read it.
 pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodError> {
     let mut steps = id.split('-');
     let first = steps.next().and_then(|first| first.split_at_checked(1));
@@ -71,7 +73,8 @@ pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodE
     apart(&mail.context, &mail.viewer, cut).await
 }
 
-/// Those of these blobs that are there; `None` if they are more than `most` bytes, each counted as often as it is named. Each message is read once for all its parts.
+/// Returns those of the given blobs that exist, or `None` if they total more than `max` bytes. A
+/// blob counts once for each reference to it. Each message is read only once for all of its parts.
 pub(super) async fn read_all(
     mail: &Mail,
     all: &[String],
@@ -85,7 +88,7 @@ pub(super) async fn read_all(
     }
     let (mut found, mut work) = (BTreeMap::<String, Bytes>::new(), 0);
     for (whole, parts) in wanted {
-        // for a message within another, all of the outer one is read
+        // Extracting a nested message requires reading the entire outer message.
         work += if whole.contains('-') { most } else { 0 };
         if work > MAX_SOURCES * most {
             return Ok(None);
@@ -99,7 +102,7 @@ pub(super) async fn read_all(
             let one = |(id, part): (String, Option<u64>)| {
                 let Some(number) = part else { return Some((id, bytes.clone())) };
                 let leaf = leaves.iter().find(|leaf| leaf.number as u64 == number)?;
-                // a part would keep its whole message in memory
+                // The part is copied, because a slice would keep the whole message in memory.
                 Some((id, Bytes::copy_from_slice(&letter.as_ref()?.content(leaf.part))))
             };
             parts.into_iter().filter_map(one).collect::<Vec<_>>()
@@ -113,7 +116,7 @@ pub(super) async fn read_all(
     Ok(Some(found))
 }
 
-/// The account that `/copy` takes from.
+/// Opens the source account of a `/copy` call.
 pub(super) async fn source(call: &Call, id: &str) -> Result<Mail, MethodError> {
     match Mail::named(&call.context, &call.viewer, id).await {
         Err(error) if error.kind == "accountNotFound" => {

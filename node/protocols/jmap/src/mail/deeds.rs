@@ -1,4 +1,5 @@
-//! What members do in a shared mailbox is written down there for the others.
+//! Records the actions of a shared mailbox's members in its journal folder, where the other members
+//! can see them.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use posthouse_store::{Deed, Edit, Edited, Email, EmailId, FlagChange, Flags};
 
 use super::{Mail, message::fields};
 
-/// Whether flags have a mark.
+/// Tests whether a set of flags contains a particular flag or keyword.
 type Mark = fn(&Flags) -> bool;
 
 const MARKS: [(&str, Mark); 2] = [
@@ -16,7 +17,7 @@ const MARKS: [(&str, Mark); 2] = [
     }),
 ];
 
-/// In the viewer's name, if the mailbox is a shared one.
+/// Writes a journal entry in the viewer's name if the mailbox is a shared mailbox.
 pub(super) async fn note(mail: &Mail, deed: Deed) {
     let (context, who) = (&mail.context, &mail.viewer.identity.account);
     if mail.account.owner.is_shared_mailbox() {
@@ -26,7 +27,8 @@ pub(super) async fn note(mail: &Mail, deed: Deed) {
     }
 }
 
-/// Reading is nothing to tell, nor is what becomes of drafts: each saving replaces one.
+/// Writes the journal entries for a batch of edits. Marking as read is not recorded. Changes to
+/// drafts are not recorded either, because every save replaces a draft.
 pub(super) async fn note_edits(
     mail: &Mail,
     before: &[Email],

@@ -1,4 +1,4 @@
-//! Reading emails and threads: `/get`, `/changes`, `Email/parse`.
+//! Read methods for emails and threads: `/get`, `/changes` and `Email/parse`.
 
 use posthouse_mime::Header;
 use posthouse_store::{Changed, Email, EmailId, EmailQuery, Filter, Start, ThreadId};
@@ -18,7 +18,7 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// The arguments of `/get`, with ids for `#names`.
+/// Parses the arguments of `/get` and resolves creation ids.
 pub(super) fn read_get(call: &Call, all: &Object) -> Result<Get, MethodError> {
     let mut get = Get::read(all)?;
     for id in get.ids.iter_mut().flatten() {
@@ -27,7 +27,7 @@ pub(super) fn read_get(call: &Call, all: &Object) -> Result<Get, MethodError> {
     Ok(get)
 }
 
-/// For who names no ids.
+/// Lists all emails, or one per thread, for a `/get` call without `ids`.
 async fn everything(mail: &Mail, collapse: bool) -> Result<Vec<(EmailId, ThreadId)>, MethodError> {
     let (filter, start, limit) =
         (Filter::And(Vec::new()), Start::Position(0), limits::GET as u32 + 1);
@@ -52,7 +52,8 @@ pub(super) async fn get(call: &mut Call, all: Object) -> Answer {
             .chain(["id"])
             .filter_map(|name| Some((name.to_owned(), stored(&email, name)?)))
             .collect();
-        // a list of thousands of recipients is the one thing in it that is large
+        // Address lists, which can have thousands of recipients, are the only large stored
+        // properties.
         let people = record.values().filter_map(Value::as_array).map(Vec::len).sum::<usize>();
         room.take(people * 128)?;
         if wishes.needs_bytes() {
@@ -70,7 +71,7 @@ pub(super) async fn get(call: &mut Call, all: Object) -> Answer {
     Ok(Get { properties: None, ..get }.answer(&mail.state(found.state), records))
 }
 
-/// A property that needs no reading of the message.
+/// Returns a property that is available without reading the message.
 fn stored(email: &Email, name: &str) -> Option<Value> {
     Some(match name {
         "id" => json!(ids::email(email.id)),
@@ -92,7 +93,7 @@ struct Parse {
     blob_ids: Vec<String>,
 }
 
-/// Whether bytes begin like a message.
+/// Returns whether the bytes begin with a header field.
 pub(super) fn is_message(bytes: &[u8]) -> bool {
     Header::of(bytes.get(..1 << 16).unwrap_or(bytes)).fields().next().is_some()
 }

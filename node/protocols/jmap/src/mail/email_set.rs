@@ -1,4 +1,4 @@
-//! `Email/set`: all its updates and removals are one change of the store.
+//! `Email/set`. All updates and deletions of one call are applied as a single store transaction.
 
 use std::collections::BTreeSet;
 
@@ -80,13 +80,14 @@ fn refused(why: Unedited) -> SetError {
     }
 }
 
-/// `before` has the email if the patch names single folders.
+/// Converts a patch to a store edit. `before` must contain the email if the patch changes
+/// individual entries of `mailboxIds`.
 fn edit(call: &Call, id: EmailId, patch: &Object, before: &[Email]) -> Result<Edit, SetError> {
     let (mut flags, mut to, mut folders) = (Vec::new(), None, None::<BTreeSet<FolderId>>);
     let (mut added, mut removed) = (Flags::default(), Flags::default());
     for (path, value) in patch_paths(patch)? {
         let path: Vec<_> = path.iter().map(String::as_str).collect();
-        // some programs say false for null
+        // Some clients send `false` instead of `null`.
         let is_in = value.as_bool().or(value.is_null().then_some(false));
         match (path.as_slice(), is_in) {
             (["keywords"], _) => flags.push((FlagChange::Replace, keywords::flags(value)?)),

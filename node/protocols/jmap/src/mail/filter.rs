@@ -1,4 +1,4 @@
-//! Filters and orders of `Email/query` (RFC 8621 §4.4) as the store has them.
+//! Converts the filter and sort arguments of `Email/query` (RFC 8621 §4.4) to a store query.
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::{By, EmailQuery, Filter, FolderId, Order, TextIn};
@@ -21,9 +21,9 @@ pub(super) const ORDERS: [&str; 9] = [
     "allInThreadHaveKeyword",
     "someInThreadHaveKeyword",
 ];
-/// Longest text that is looked for.
+/// The maximum length of a search text in bytes.
 const MAX_TEXT: usize = 1000;
-/// No folder has this number.
+/// A folder id that is never assigned.
 const NOWHERE: FolderId = FolderId(0);
 
 pub(super) fn read(call: &Call, filter: Option<&Object>) -> Result<Filter, MethodError> {

@@ -1,4 +1,5 @@
-//! Ids: a letter and a number, written in one way only.
+//! Ids of folders, emails and threads: a prefix letter followed by a number. Only the canonical
+//! form is accepted.
 
 use posthouse_store::{EmailId, FolderId, ThreadId};
 

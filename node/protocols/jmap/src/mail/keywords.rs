@@ -1,4 +1,4 @@
-//! Keywords (RFC 8621 §4.1.1) and the flags that they are in the store.
+//! Maps between JMAP keywords (RFC 8621 §4.1.1) and the flags in the store.
 
 use posthouse_store::{Flags, Keyword};
 use serde_json::Value;
@@ -36,7 +36,7 @@ pub(super) fn too_many() -> SetError {
     SetError::new("tooManyKeywords", format!("at most {} keywords", Flags::MAX_KEYWORDS))
 }
 
-/// Of the whole property.
+/// Converts the complete `keywords` property to flags.
 pub(super) fn flags(keywords: &Value) -> Result<Flags, SetError> {
     let mut flags = Flags::default();
     match keywords {

@@ -1,4 +1,4 @@
-//! Reading folders: `Mailbox/get`, `/changes`, `/query` (RFC 8621 §2).
+//! Read methods for folders: `Mailbox/get`, `/changes` and `/query` (RFC 8621 §2).
 
 use std::{cmp::Ordering, collections::HashMap};
 
@@ -12,7 +12,7 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// In the order in which they are shown.
+/// The folder roles, in display order.
 pub(super) const ROLES: [(FolderUse, &str); 6] = [
     (FolderUse::Inbox, "inbox"),
     (FolderUse::Drafts, "drafts"),
@@ -24,15 +24,15 @@ pub(super) const ROLES: [(FolderUse, &str); 6] = [
 const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
 const OTHERS: [&str; 8] =
     ["id", "name", "parentId", "role", "sortOrder", "myRights", "isSubscribed", "shareWith"];
-/// Most conditions of a filter.
+/// The maximum number of operators and conditions in a filter.
 const MAX_CONDITIONS: usize = 200;
 
-/// The names above one, the nearest first.
+/// Returns the names of a folder's ancestors, nearest first.
 pub(super) fn above(name: &str) -> impl Iterator<Item = &str> {
     name.rmatch_indices('/').map(|(at, _)| &name[..at])
 }
 
-/// Folders that the viewer sees, as records.
+/// Returns a Mailbox record for each folder that the viewer can see.
 pub(super) fn records(mail: &Mail, all: &[EmailFolder]) -> Vec<Value> {
     let seen = all.iter().filter_map(|one| Some((one, mail.access(&one.folder)?)));
     let by_name: HashMap<_, _> =
@@ -40,7 +40,7 @@ pub(super) fn records(mail: &Mail, all: &[EmailFolder]) -> Vec<Value> {
     let mut roles = ROLES.to_vec();
     let mut record = |(EmailFolder { folder, counts }, access): (&EmailFolder, Access)| {
         let place = ROLES.iter().position(|(purpose, _)| *purpose == folder.purpose);
-        // IMAP allows two of a kind, JMAP does not
+        // IMAP allows two folders with the same special use, but JMAP assigns each role only once.
         let role = roles
             .iter()
             .position(|(purpose, _)| *purpose == folder.purpose)
@@ -110,7 +110,8 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
     let records = records(&mail, &found.value);
     let by_id: HashMap<_, _> =
         records.iter().map(|record| (record["id"].as_str(), record)).collect();
-    // each with those above it, the highest first
+    // Each path holds a matching folder and, with `sortAsTree`, its ancestors, starting at the
+    // root.
     let mut paths = Vec::new();
     for record in &records {
         let up = std::iter::successors(Some(record), |one| {

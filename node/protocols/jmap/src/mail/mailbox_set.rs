@@ -1,4 +1,4 @@
-//! `Mailbox/set` (RFC 8621 §2.5), with the rules that IMAP has for the folders of others.
+//! `Mailbox/set` (RFC 8621 §2.5). Other users' folders are subject to the same rules as in IMAP.
 
 use posthouse_directory::{Access, Change, Share};
 use posthouse_store::{
@@ -20,10 +20,10 @@ use crate::{
 };
 
 pub(super) const MAX_DEPTH: usize = 63;
-/// In bytes.
+/// The maximum length of a folder name in bytes.
 pub(super) const MAX_NAME: usize = 255;
 
-/// The folders as they are before a change.
+/// A snapshot of the folders before a change.
 struct Tree {
     mail: Mail,
     seen: Vec<EmailFolder>,
@@ -34,7 +34,7 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
     let (set, mut tree) = (Set::read(&all)?, Tree::read(call).await?);
     let mut answer = set.begin(&tree.mail.folders_state(tree.state))?;
     let mut waiting = set.create;
-    // parents first
+    // Parents are created before their children.
     let waits = |all: &std::collections::BTreeMap<String, Object>, folder: &Object| {
         let parent =
             folder.get("parentId").and_then(Value::as_str).and_then(|id| id.strip_prefix('#'));
@@ -63,7 +63,7 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
     }
     let with_emails = all.get("onDestroyRemoveEmails") == Some(&Value::Bool(true));
     let mut destroy: Vec<_> = set.destroy.iter().map(|id| call.id(id).to_owned()).collect();
-    // children first
+    // Children are destroyed before their parents.
     destroy.sort_by_cached_key(|id| {
         (std::cmp::Reverse(tree.folder(id).map_or(0, |folder| folder.name.len())), id.clone())
     });
@@ -86,7 +86,8 @@ impl Tree {
         Ok(Self { mail, seen: found.value, state: found.folders_state })
     }
 
-    /// What is done must be told even if this fails. A new folder brings new rights.
+    /// Reloads the folders and the account, because a new folder brings new rights. Errors are
+    /// ignored, since completed changes must still be reported.
     async fn renew(&mut self, call: &mut Call) {
         if let Some(account) = call.context.account(&call.viewer, &call.account.id()) {
             call.account = account;
@@ -115,7 +116,8 @@ impl Tree {
         if self.mail.access(folder) == Some(Access::Own) { Ok(()) } else { Err(no_right()) }
     }
 
-    /// The folder that is to have another below it; `None` at the top.
+    /// Returns the folder that `parentId` specifies, or `None` for the top level. The viewer must
+    /// be allowed to create a folder there.
     fn parent(&self, call: &Call, id: &Value) -> Result<Option<&Folder>, SetError> {
         if id.is_null() {
             let may = self.mail.account.access(FolderId(Share::ALL)) == Some(Access::Own);
@@ -127,7 +129,8 @@ impl Tree {
         self.manages(parent).map(|()| Some(parent))
     }
 
-    /// The name in the store, if a folder may get it. `parent`: that of the one above.
+    /// Validates a folder name and returns the full name for the store. `parent` is the full name
+    /// of the parent folder.
     fn full_name(&self, parent: Option<&str>, name: &Value) -> Result<String, SetError> {
         let name: String = name.as_str().unwrap_or_default().nfc().collect();
         if name.trim().is_empty()
@@ -179,7 +182,8 @@ impl Tree {
         changed.map_err(|error| SetError::new("serverUnavailable", error.to_string()))
     }
 
-    /// Folders of others are subscribed until somebody says otherwise, each viewer for himself.
+    /// Sets the subscription of a folder. Other users' folders are subscribed by default, and each
+    /// viewer has a separate setting.
     async fn subscribe(
         &self,
         folder: FolderId,
@@ -237,7 +241,7 @@ impl Tree {
             id.0,
         );
         changes.extend(sharing::changes(mail, id, &[], &wanted));
-        // it is there whatever becomes of these, and the answer says how it is
+        // The folder exists even if these steps fail, and the response reports its actual state.
         let _ = (self.decide(changes).await, self.subscribe(id, name, subscribed).await);
         Ok(id)
     }
@@ -245,7 +249,7 @@ impl Tree {
     async fn update(&self, call: &Call, id: &str, changes: &Object) -> Result<Value, SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
         let mut old = self.record(folder.id).ok_or_else(SetError::not_found)?;
-        // so that a patch can name somebody where nobody is yet
+        // An empty map lets a patch add the first sharee.
         if old["shareWith"].is_null() && changes.keys().any(|path| path.starts_with("shareWith/")) {
             old["shareWith"] = json!({});
         }
@@ -281,7 +285,7 @@ impl Tree {
         if is_changed("isSubscribed") {
             self.subscribe(folder.id, name, subscribed).await?;
         }
-        // the order follows from the role
+        // The sort order is derived from the role, so the response reports the unchanged value.
         Ok(if is_changed("sortOrder") {
             json!({ "sortOrder": old["sortOrder"] })
         } else {
@@ -303,7 +307,7 @@ impl Tree {
         {
             return Err(SetError::invalid("parentId", "a folder cannot lie below itself"));
         }
-        // those below it go where it goes
+        // Descendants move with the folder, so the viewer needs the right to manage them too.
         let all = self.mail.all_folders().await?;
         all.iter()
             .filter(|one| one.id == folder.id || is_below(&one.name, &folder.name))
@@ -330,7 +334,8 @@ impl Tree {
         if self.seen.iter().any(|one| is_below(&one.folder.name, &folder.name)) {
             return Err(has_child());
         }
-        // it goes by its name, which must be that of this moment, as must its counters
+        // The store deletes a folder by name, so both the name and the message counts must be
+        // current.
         let now = mail.emails.folders().await?.value;
         let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
         let folder = now.ok_or_else(SetError::not_found)?;
@@ -339,7 +344,8 @@ impl Tree {
         }
         let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
         self.ask(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
-        // IMAP would keep the subscription; and no folder gets its number again, so rights that stay behind give nothing
+        // IMAP would keep the subscription, so it is removed explicitly. Folder ids are never
+        // reused, so shares that remain after an error grant nothing.
         let _ = self.ask(Request::Subscribe { mailbox, name, subscribed: false }).await;
         let _ =
             self.decide(mail.context.directory.unshare(mail.account.owner.id, folder.id.0)).await;

@@ -1,4 +1,5 @@
-//! Messages as JSON and back. No store, no clock.
+//! Converts between MIME messages and JMAP Email objects. This module does not access the store or
+//! the clock.
 
 pub(super) mod compose;
 pub(super) mod fields;

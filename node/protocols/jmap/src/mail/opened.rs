@@ -1,4 +1,4 @@
-//! The mail of an account as somebody may see and change it.
+//! Access to the mail of an account, restricted to the viewer's rights.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,9 +19,9 @@ pub(crate) struct Mail {
     pub(crate) context: Arc<Context>,
     pub(crate) viewer: Viewer,
     pub(crate) account: Account,
-    /// Those in folders that the viewer may read.
+    /// The emails in the folders that the viewer may read.
     pub(crate) emails: Emails,
-    /// `None`: everything is allowed.
+    /// The viewer's access to each folder. `None` means unrestricted access.
     rights: Option<BTreeMap<FolderId, Access>>,
     among: Among,
 }
@@ -44,7 +44,7 @@ impl From<EmailError> for SetError {
     }
 }
 
-/// Whether a folder lies below another.
+/// Returns whether the folder `name` is a descendant of `ancestor`.
 pub(super) fn is_below(name: &str, above: &str) -> bool {
     name.strip_prefix(above).is_some_and(|rest| rest.starts_with('/'))
 }
@@ -54,7 +54,7 @@ impl Mail {
         Self::open(&call.context, &call.viewer, &call.account).await
     }
 
-    /// By the id of its account, or `me`.
+    /// Opens the account with the given id. The id `me` selects the viewer's own account.
     pub(crate) async fn named(
         context: &Arc<Context>,
         viewer: &Viewer,
@@ -94,7 +94,7 @@ impl Mail {
         Ok(mail)
     }
 
-    /// Also those that the viewer must not know of.
+    /// Returns all folders, including those that are hidden from the viewer.
     pub(super) async fn all_folders(&self) -> Result<Vec<Folder>, MethodError> {
         match self
             .context
@@ -108,20 +108,22 @@ impl Mail {
         }
     }
 
-    /// `None`: it does not exist for the viewer.
+    /// Returns the viewer's access to a folder, or `None` if the folder is hidden from the viewer.
     pub(super) fn access(&self, folder: &Folder) -> Option<Access> {
         let access = self.account.access(folder.id).filter(|access| *access >= Access::Read)?;
         let is_there = !self.account.owner.is_public() || is_below(&folder.name, PUBLIC_FOLDERS);
         is_there.then_some(if self.is_journal(&folder.name) { Access::Read } else { access })
     }
 
-    /// Whether it is where a shared mailbox has who did what: nobody changes anything there.
+    /// Returns whether `name` is the journal folder of a shared mailbox or one of its descendants.
+    /// These folders are read-only for all users.
     pub(super) fn is_journal(&self, name: &str) -> bool {
         self.account.owner.is_shared_mailbox()
             && (name == Deed::FOLDER || is_below(name, Deed::FOLDER))
     }
 
-    /// What may be done with the emails in a folder, if there is such a one.
+    /// Returns the viewer's access to the emails in a folder, or `None` if the folder is not
+    /// visible.
     pub(super) fn right(&self, folder: FolderId) -> Option<Access> {
         self.rights.as_ref().map_or(Some(Access::Own), |rights| rights.get(&folder).copied())
     }
@@ -139,7 +141,8 @@ impl Mail {
         }
     }
 
-    /// Makes states invalid when other folders are seen: the store knows nothing of rights.
+    /// Returns a suffix that invalidates state strings when the set of visible folders changes. The
+    /// store does not track rights.
     fn mark(&self) -> String {
         match &self.among {
             Among::All => String::new(),
@@ -147,7 +150,8 @@ impl Mail {
         }
     }
 
-    /// The same for all that folders say about rights.
+    /// Returns a suffix that invalidates Mailbox state strings when the rights or shares that the
+    /// records report change.
     fn folders_mark(&self) -> String {
         let shares = self.context.directory.shares_of(self.account.owner.id);
         let is_told = |share: &&Share| self.right(FolderId(share.folder)) == Some(Access::Own);
@@ -158,7 +162,7 @@ impl Mail {
         }
     }
 
-    /// Of emails and threads.
+    /// Formats the state string for emails and threads.
     pub(crate) fn state(&self, at: impl Into<Cursor>) -> String {
         let Cursor { modseq, within } = at.into();
         format!(
@@ -186,13 +190,13 @@ impl Mail {
         ids::number(state.strip_suffix(&self.folders_mark())?)
     }
 
-    /// The email of an id, if the viewer may read it.
+    /// Returns the email with the given id if the viewer may read it.
     pub(crate) async fn email(&self, id: &str) -> Result<Option<Email>, MethodError> {
         let Some(id) = ids::read_email(id) else { return Ok(None) };
         Ok(self.emails.get(vec![id], false).await?.value.pop())
     }
 
-    /// `None`: it has gone meanwhile.
+    /// Returns the raw message, or `None` if it has been deleted in the meantime.
     pub(crate) async fn bytes(&self, email: &Email) -> Result<Option<Bytes>, MethodError> {
         self.body(self.account.mailbox(), email.body).await
     }

@@ -1,4 +1,4 @@
-//! Lists of emails, and why they are in them: `Email/query`, `SearchSnippet/get`.
+//! `Email/query` and `SearchSnippet/get`.
 
 use std::{ops::Range, sync::Arc};
 
@@ -17,14 +17,15 @@ use crate::{
     serve::{Answer, Call},
 };
 
-/// How often the store is asked to go on reading for one answer.
+/// The maximum number of store requests for one query that the store reports as unfinished.
 const ROUNDS: usize = 6;
-/// Longest preview in bytes, with its marks (RFC 8621 §5).
+/// The maximum length of a preview in bytes, including its `<mark>` tags (RFC 8621 §5).
 const MAX_SNIPPET: usize = 255;
-/// Bytes before the first hit.
+/// The number of bytes of context before the first match.
 const LEAD: usize = 40;
 
-/// The pages ask for the inbox before they know its id: `{"inMailboxRole": "inbox"}` becomes `inMailbox`.
+/// Rewrites a filter such as `{"inMailboxRole": "inbox"}` to `inMailbox`. The web UI queries the
+/// inbox before it knows the inbox's id.
 async fn name_role(mail: &Mail, filter: &mut Object) -> Result<(), MethodError> {
     let Some(role) = filter.get("inMailboxRole").filter(|_| filter.len() == 1).cloned() else {
         return Ok(());
@@ -74,7 +75,8 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
         }
     };
     let emails: Vec<_> = found.value.ids.iter().map(|(id, _)| ids::email(*id)).collect();
-    // the list grows while mail is being read, without any change of an email
+    // The results grow while mail is being indexed, although no email changes, so partial results
+    // need a distinct state.
     let state = mail.state(found.state) + if found.complete { "" } else { "-part" };
     let mut answer =
         window.answer(&state, found.value.position, &emails, found.value.total.unwrap_or(0));
@@ -126,7 +128,7 @@ pub(super) async fn snippets(call: &mut Call, all: Object) -> Answer {
     Ok(json!({ "notFound": Some(missing).filter(|ids| !ids.is_empty()), "list": list }))
 }
 
-/// The words that hits have in their subject or text.
+/// Collects the search terms of a filter that apply to the subject or the body.
 fn wanted(filter: &Filter, all: &mut Vec<Words>) {
     let (field, text) = match filter {
         Filter::And(some) | Filter::Or(some) => {
@@ -137,13 +139,14 @@ fn wanted(filter: &Filter, all: &mut Vec<Words>) {
         Filter::Words(TextIn::Body, text) => (Field::Body, text),
         _ => return,
     };
-    // each is one more pass over every text
+    // Each term costs another pass over every text.
     if all.len() < 16 {
         all.push(Words { field, text: text.clone() });
     }
 }
 
-/// A subject whole, of a text what is around the first hit; `None` without one.
+/// Highlights the matches in a complete subject, or in an excerpt of a body around the first match.
+/// Returns `None` if nothing matches.
 fn marked(text: &str, words: &[Words], field: Field) -> Option<String> {
     let mut hits: Vec<Range<usize>> =
         words.iter().flat_map(|words| words.places(field, text)).collect();

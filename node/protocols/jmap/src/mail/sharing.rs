@@ -1,4 +1,4 @@
-//! Rights to folders of mail (RFC 8621 §2, RFC 9670), which are the directory's shares.
+//! Maps between the rights to mail folders (RFC 8621 §2, RFC 9670) and the shares in the directory.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::{
     serve::Account,
 };
 
-/// With the level that has them.
+/// The rights, each with the access level that grants it.
 const RIGHTS: [(&str, Option<Access>); 10] = [
     ("mayReadItems", Some(Access::Read)),
     ("mayAddItems", Some(Access::Write)),
@@ -33,13 +33,14 @@ pub(super) fn rights(access: Access) -> Value {
     RIGHTS.into_iter().map(right).collect::<Object>().into()
 }
 
-/// `shareWith`.
+/// Returns the value of `shareWith` for a folder.
 pub(super) fn shared_with(mail: &Mail, folder: FolderId) -> Object {
     let shares = mail.context.directory.share(mail.account.owner.id, folder.0).into_iter();
     shares.map(|share| (Account::id_of(share.who), rights(share.access))).collect()
 }
 
-/// Who gets which level by a `shareWith`. Whoever is new must be shown to the viewer by the address book.
+/// Parses `shareWith` into an access level for each sharee. A new sharee must be visible to the
+/// viewer in the address book.
 pub(super) fn read(
     mail: &Mail,
     known: &[Share],

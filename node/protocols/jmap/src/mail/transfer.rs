@@ -1,4 +1,4 @@
-//! Uploads and downloads (RFC 8620 §6.1, §6.2).
+//! Blob upload and download (RFC 8620 §6.1, §6.2).
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,23 +20,26 @@ use crate::{
     serve::{Context, Viewer, problem},
 };
 
-/// How long something waits for its turn.
+/// The maximum time to wait for a concurrency permit.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
-/// Whatever a browser takes it for, it has no origin and runs nothing.
+/// A Content Security Policy under which content has an opaque origin and runs no scripts, however
+/// the browser interprets it.
 pub(super) const INERT: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; frame-ancestors 'self'";
-/// Browsers show no PDF in a sandbox. Their viewers have an origin of their own.
+/// The Content Security Policy for inline PDFs. Browsers do not display a PDF in a sandbox, and
+/// their PDF viewers have a separate origin.
 const FOR_PDF: &str =
     "default-src 'none'; style-src 'unsafe-inline'; object-src 'self'; frame-ancestors 'self'";
 const UNKNOWN: &str = "application/octet-stream";
 
-/// Why a route has no answer.
+/// An error response from a route outside the API endpoint.
 pub(super) enum Failure {
     Plain(StatusCode, String),
     Limit(StatusCode, &'static str),
 }
 
 impl Failure {
-    /// The same for what is not there and what is not shared.
+    /// Returns the 404 error. It is identical for resources that do not exist and for resources
+    /// that are not shared.
     pub(super) fn not_found() -> Self {
         Self::Plain(StatusCode::NOT_FOUND, "there is no such thing".into())
     }
@@ -123,7 +126,7 @@ pub(super) async fn download(
     Query(wishes): Query<Wishes>,
     headers: HeaderMap,
 ) -> Result<Response, Failure> {
-    // our pages trust scripts and styles of our origin, and these are a stranger's
+    // The web UI trusts scripts and styles from its own origin, but blobs are untrusted content.
     let purpose =
         headers.get("sec-fetch-dest").and_then(|value| value.to_str().ok()).unwrap_or_default();
     if ["script", "work", "style", "xslt", "manifest"].iter().any(|word| purpose.contains(word)) {
@@ -132,7 +135,7 @@ pub(super) async fn download(
     let _turn = turn(&context, &viewer, "downloads").await?;
     let mail = Mail::named(&context, &viewer, &account).await?;
     let bytes = blobs::read(&mail, &blob).await?.ok_or_else(Failure::not_found)?;
-    // a plus sign that was not encoded arrives as a space
+    // An unencoded plus sign arrives as a space.
     let kind =
         wishes.kind.map(|kind| if kind.contains(';') { kind } else { kind.replace(' ', "+") });
     let is_type =
@@ -154,7 +157,8 @@ pub(super) async fn download(
     Ok((headers, bytes).into_response())
 }
 
-/// As parameters (RFC 6266), without paths and without the signs that turn text around to hide its ending.
+/// Formats the file name parameters of Content-Disposition (RFC 6266). Path separators are
+/// replaced, as are the bidirectional control characters that could disguise the extension.
 fn file_name(name: &str) -> String {
     let is_odd = |c: char| {
         c.is_control()

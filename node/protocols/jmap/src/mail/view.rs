@@ -1,4 +1,5 @@
-//! The one way in which mail is shown: sanitised here, at an address of its own, under a policy of its own.
+//! Renders mail for display. This is the only rendering path: the server sanitises the message and
+//! serves it from a separate URL with its own Content Security Policy.
 
 mod css;
 mod document;
@@ -38,7 +39,8 @@ use crate::{
     serve::{Context, Viewer},
 };
 
-/// No script and nothing from elsewhere. The same origin lets the page read the height, and pictures come with the cookie.
+/// Forbids scripts and external resources. `allow-same-origin` lets the web UI read the height of
+/// the frame and lets image requests carry the session cookie.
 const POLICY: &str = "sandbox allow-same-origin allow-popups allow-popups-to-escape-sandbox; default-src 'none'; \
     style-src 'unsafe-inline'; img-src 'self' data:; form-action 'none'; base-uri 'none'; frame-ancestors 'self'";
 
@@ -82,13 +84,14 @@ pub(super) async fn answer(
         };
         document = apart(&context, &viewer, add).await?;
     }
-    // the browser's dialogue for printing counts as a modal one
+    // The browser's print dialogue counts as a modal.
     let policy = look.print.then(|| POLICY.replacen("sandbox ", "sandbox allow-modals ", 1));
     let policy = policy.map(|policy| [(header::CONTENT_SECURITY_POLICY, policy)]);
     Ok((policy, Html(document.finish())).into_response())
 }
 
-/// Refusals come into the frame as well: a message may be gone by the time that it is asked for.
+/// Adds the security headers for framing. Error responses need them too, because a message may have
+/// been deleted by the time the frame requests it.
 pub(super) async fn framed(mut response: Response) -> Response {
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, POLICY),
@@ -100,7 +103,8 @@ pub(super) async fn framed(mut response: Response) -> Response {
     response
 }
 
-/// The thread of an email in order, without what was thrown away or is not written yet.
+/// Returns the thread of an email in order. Messages in Trash, Junk and Drafts are omitted unless
+/// they are in the same folder as the email.
 async fn conversation(mail: &Mail, email: Email) -> Result<Vec<Email>, MethodError> {
     let ids =
         mail.emails.threads(vec![email.thread]).await?.value.pop().map(|thread| thread.emails);

@@ -1,4 +1,4 @@
-//! Work on whole messages, which is kept from the threads that serve.
+//! Runs CPU-intensive processing of whole messages on blocking threads, with concurrency limits.
 
 use posthouse_directory::AccountId;
 use uuid::Uuid;
@@ -9,7 +9,6 @@ use crate::{
     serve::{Context, Viewer},
 };
 
-/// Of one user at a time, and of all.
 const OF_ONE: usize = 2;
 const OF_ALL: usize = 8;
 

@@ -1,4 +1,5 @@
-//! The envelope of a submission: as the client gives it, or as the message says (RFC 8621 §7).
+//! The envelope of a submission, either supplied by the client or derived from the message header
+//! (RFC 8621 §7).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec::{SetError, read_date};
 
-/// Most seconds for which a message is held.
+/// The maximum time for which a message can be held before it is sent.
 pub(super) const MAX_DELAY: u64 = 366 * 24 * 3600;
-/// Parameters of RFC 4865.
+/// The FUTURERELEASE parameters (RFC 4865).
 const HOLD_FOR: &str = "HOLDFOR";
 const HOLD_UNTIL: &str = "HOLDUNTIL";
 
@@ -38,7 +39,7 @@ impl Address {
         Some(value.as_deref().unwrap_or_default())
     }
 
-    /// Without the parameters that say when it goes.
+    /// Returns the SMTP envelope address without the FUTURERELEASE parameters.
     pub(super) fn for_smtp(&self) -> EnvelopeAddress {
         let is_hold =
             |name: &str| [HOLD_FOR, HOLD_UNTIL].iter().any(|one| one.eq_ignore_ascii_case(name));
@@ -49,7 +50,8 @@ impl Address {
 }
 
 impl Envelope {
-    /// From the identity's address to all whom the message names, each once.
+    /// Builds an envelope from the identity's address and the deduplicated To, Cc and Bcc
+    /// recipients.
     pub(super) fn of(identity: &str, fields: &MailEnvelope) -> Self {
         let written =
             |one: &MailAddress| Some(format!("{}@{}", one.mailbox.as_ref()?, one.host.as_ref()?));
@@ -59,7 +61,7 @@ impl Envelope {
         Self { mail_from: Address::plain(identity.to_owned()), rcpt_to }
     }
 
-    /// When it goes; `None`: at once.
+    /// Returns the time at which the message is released, or `None` if it is sent immediately.
     pub(super) fn until(&self, now: Timestamp) -> Result<Option<Timestamp>, SetError> {
         let invalid = |why: &str| SetError::invalid("envelope", why);
         let until = match [HOLD_FOR, HOLD_UNTIL].map(|name| self.mail_from.parameter(name)) {

@@ -1,6 +1,7 @@
-//! Names, addresses and signatures that somebody writes with (RFC 8621 §6).
+//! Identities: the names, addresses and signatures with which a user sends mail (RFC 8621 §6).
 //!
-//! The directory says which addresses there are. A document keeps what the user has changed of one, or all of a further identity.
+//! The directory determines the available addresses. A directory document stores the user's changes
+//! to such an identity, or a complete identity that the user created.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,9 +17,9 @@ use crate::{
 
 const PROPERTIES: [&str; 8] =
     ["id", "email", "mayDelete", "name", "replyTo", "bcc", "textSignature", "htmlSignature"];
-/// Those that the server decides.
+/// The number of leading entries of `PROPERTIES` that a client cannot change.
 const FIXED: usize = 3;
-/// Most that a user makes.
+/// The maximum number of identities that a user can create.
 const MAX_FURTHER: usize = 50;
 const MAX_NAME: usize = 256;
 const MAX_ADDRESSES: usize = 20;
@@ -42,7 +43,8 @@ fn documents(directory: &Directory, viewer: &Viewer) -> BTreeMap<String, Object>
     read.collect()
 }
 
-/// Whose name stands with an address that the user may write as.
+/// Returns the account whose name is shown with `address`, or `None` if the user may not send from
+/// that address.
 fn author(directory: &Directory, user: AccountId, address: &str) -> Option<AccountId> {
     match directory.may_send_as(user, address) {
         true => Some(directory.holder_of(address).map_or(user, |holder| holder.id)),
@@ -50,7 +52,7 @@ fn author(directory: &Directory, user: AccountId, address: &str) -> Option<Accou
     }
 }
 
-/// The user's own first.
+/// Returns the candidate sender addresses of a user, starting with the user's own.
 fn addresses(directory: &Directory, user: AccountId) -> Vec<String> {
     let deputies = directory.documents(Space::Deputy, &[]);
     let with_deputies =
@@ -66,7 +68,8 @@ fn addresses(directory: &Directory, user: AccountId) -> Vec<String> {
     all.filter(|address| seen.insert(address.to_lowercase())).collect()
 }
 
-/// That of the domain. A line is left out if it names fields and all of them are empty.
+/// Fills in the domain's signature template. A line is omitted if it has placeholders and all of
+/// them are empty.
 fn signature(form: &str, writer: &directory::Account, address: &str) -> String {
     let person = writer.user().map(|user| user.person.clone()).unwrap_or_default();
     let fields = [
@@ -86,7 +89,7 @@ fn signature(form: &str, writer: &directory::Account, address: &str) -> String {
     form.lines().filter_map(fill).collect::<Vec<_>>().join("\n")
 }
 
-/// All that can be used in an account.
+/// Returns the identities that the viewer can use in an account.
 pub(super) fn records(context: &Context, viewer: &Viewer, account: &Account) -> Vec<Value> {
     let (directory, user) = (&context.directory, viewer.id());
     let mut documents = documents(directory, viewer);
@@ -106,7 +109,7 @@ pub(super) fn records(context: &Context, viewer: &Viewer, account: &Account) -> 
     let record = |(document, id, address, may_delete): (Object, String, String, bool)| {
         let author = author(directory, user, &address);
         let author = author.filter(|author| account.is_own() || *author == account.owner.id)?;
-        // who has set either form has a signature of their own
+        // A user who has set either signature format does not get the domain's signature.
         let has_own =
             ["textSignature", "htmlSignature"].iter().any(|one| document.contains_key(*one));
         let mut record = json!({
@@ -178,7 +181,8 @@ async fn create(call: &Call, mut new: Object) -> Result<Value, SetError> {
             format!("{address} is not an address of yours"),
         ));
     }
-    // those whose address the user has lost cannot be seen, and so not destroyed
+    // Identities whose address the user has lost are invisible and cannot be destroyed by the
+    // client, so they are deleted here.
     let mut further = 0;
     for (id, document) in documents(directory, &call.viewer) {
         match document.get("email").and_then(Value::as_str) {

@@ -1,4 +1,4 @@
-//! `/query` over records that are all at hand.
+//! Implements `/query` for types whose records are all in memory.
 
 use std::cmp::Ordering;
 
@@ -9,24 +9,26 @@ use crate::{
     serve::Answer,
 };
 
-/// Most operators and conditions of a filter.
+/// The maximum number of operators and conditions in a filter.
 const MAX_NODES: usize = 100;
 
-/// What a condition of this name and value asks of a record; `None`: there is no such condition.
+/// Evaluates a condition, given its name and value, against a record. Returns `None` if the
+/// condition is unsupported.
 pub(super) type Condition = fn(&str, &Value, &Value) -> Option<bool>;
 
-/// Whether a property is a text that has this one in it, in any case.
+/// Returns whether a property is a string that contains `text`, ignoring case.
 pub(super) fn contains(property: &Value, text: &Value) -> Option<bool> {
     let text = text.as_str()?.to_lowercase();
     Some(property.as_str().is_some_and(|whole| whole.to_lowercase().contains(&text)))
 }
 
-/// Whether a property is one of a list.
+/// Returns whether `list` contains the value of a property.
 pub(super) fn among(property: &Value, list: &Value) -> Option<bool> {
     Some(list.as_array()?.contains(property))
 }
 
-/// Refuses a filter that is too large or not understood, also where there is no record to try it on.
+/// Rejects an unsupported sort, or a filter that is too large or unsupported, even if there are no
+/// records to evaluate.
 pub(super) fn check(
     query: &Query,
     condition: Condition,
@@ -42,7 +44,7 @@ pub(super) fn check(
     }
 }
 
-/// Whether a record is wanted by a query that was checked.
+/// Returns whether a record matches the filter of a validated query.
 pub(super) fn is_wanted(query: &Query, condition: Condition, record: &Value) -> bool {
     let holds = |filter| holds(filter, condition, record, &mut { MAX_NODES });
     query.filter.as_ref().is_none_or(|filter| holds(filter) == Some(true))
@@ -68,7 +70,7 @@ fn holds(filter: &Object, condition: Condition, record: &Value, left: &mut usize
     }
 }
 
-/// Filters, sorts and cuts. Records that the order does not tell apart stay as they come.
+/// Filters, sorts and paginates the records. The sort is stable.
 pub(super) fn answer(
     query: &Query,
     (condition, orders): (Condition, &[&str]),

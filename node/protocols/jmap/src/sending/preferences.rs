@@ -1,4 +1,4 @@
-//! How somebody wants the pages: one record whose properties they choose.
+//! A user's web UI preferences: a singleton record whose properties the client defines.
 
 use posthouse_directory::{Change, Space};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::{
     serve::{Answer, Call, Context, Viewer},
 };
 
-/// Most bytes as JSON.
+/// The maximum size of the serialised record in bytes.
 const MAX: usize = 64 << 10;
 
 fn kept(context: &Context, viewer: &Viewer) -> Object {
@@ -59,7 +59,7 @@ async fn update(call: &Call, id: &str, changes: &Object) -> Result<Value, SetErr
         return Ok(Value::Null);
     }
     let text = Value::from(record).to_string();
-    // patches can nest it deeper than it can be read
+    // Patches can nest the record more deeply than the JSON parser accepts.
     if text.len() > MAX || serde_json::from_str::<Value>(&text).is_err() {
         return Err(SetError::new("tooLarge", format!("preferences have at most {MAX} bytes")));
     }

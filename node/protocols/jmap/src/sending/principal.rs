@@ -1,4 +1,4 @@
-//! People, groups and rooms (RFC 9670), as far as the company's address book shows them.
+//! Principals (RFC 9670): the users, groups and rooms that the global address list shows.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ const PROPERTIES: [&str; 8] =
     ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 
-/// Changes with everything in the directory.
+/// Returns the state string, which changes with every change to the directory.
 fn state(context: &Context) -> String {
     context.directory.status().applied.to_string()
 }
@@ -30,7 +30,7 @@ fn sees(sight: Sight, view: &AccountView<'_>) -> bool {
     view.is_shown() && sight.only.is_none_or(|only| only == view.domain)
 }
 
-/// What filters look at.
+/// Returns the properties that filters are evaluated against.
 fn outline(view: &AccountView<'_>) -> Value {
     let kind = match &view.kind {
         KindView::User(_) => "individual",
@@ -65,7 +65,7 @@ fn whole(context: &Context, viewer: &Viewer, view: &AccountView<'_>) -> Value {
     record
 }
 
-/// All users of a domain, or of all domains.
+/// Returns the principal that stands for all users of one domain or of all domains.
 fn everybody(context: &Context, sight: Sight, who: AccountId) -> Option<Value> {
     let name = match context.directory.domains().iter().find(|one| Share::domain(one.id) == who) {
         Some(domain) if sight.only.is_none_or(|only| only == domain.id) => {
@@ -157,7 +157,8 @@ pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
 }
 
 fn find(context: &Arc<Context>, sight: Sight, query: &Query) -> Answer {
-    // the directory has an index of names and addresses
+    // The longest search word preselects candidates through the directory's index of names and
+    // addresses.
     let texts = ["text", "name", "email"].map(|name| query.filter.as_ref()?.get(name)?.as_str());
     let words = texts.into_iter().flatten().flat_map(str::split_whitespace);
     let contains_any = words.max_by_key(|word| word.len()).map(str::to_owned).into_iter().collect();
@@ -183,7 +184,7 @@ fn find(context: &Arc<Context>, sight: Sight, query: &Query) -> Answer {
     query.window.cut(&state(context), &ids)
 }
 
-/// The server makes none (RFC 9670 §3 leaves that to it).
+/// ShareNotification methods. The server creates no notifications, which RFC 9670 §3 permits.
 pub(super) mod notifications {
     use super::*;
 

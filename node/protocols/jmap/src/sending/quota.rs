@@ -1,4 +1,4 @@
-//! How full a mailbox is (RFC 9425).
+//! Quota methods (RFC 9425).
 
 use posthouse_store::{Request, Response};
 use serde_json::{Value, json};
@@ -26,7 +26,8 @@ pub(super) async fn records(
     context: &Context,
     account: &Account,
 ) -> Result<Vec<Value>, MethodError> {
-    // the store learns of a new limit with the next message
+    // The limits come from the directory, because the store learns of a new limit only with the
+    // next message.
     let (bytes, items) = context.directory.quota(&account.owner);
     if bytes.or(items).is_none() {
         return Ok(Vec::new());

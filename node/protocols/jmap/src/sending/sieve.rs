@@ -1,4 +1,4 @@
-//! The scripts of ManageSieve (RFC 9661).
+//! SieveScript methods (RFC 9661). They manage the same scripts as ManageSieve.
 
 use posthouse_directory::{Change, Space};
 use posthouse_filter::rules::{MAX_SCRIPT, MAX_SCRIPTS, Script, Stored, forbidden};
@@ -14,7 +14,8 @@ use crate::{
 
 const PROPERTIES: [&str; 4] = ["id", "name", "blobId", "isActive"];
 
-/// Scripts are kept by their names, and an id has to outlast a name. One that another protocol has written is known by its name.
+/// A stored script with its JMAP id. Scripts are keyed by name, but an id must survive a rename. A
+/// script that another protocol wrote has no stored id, and its id is derived from its name.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Kept {
     #[serde(flatten)]
@@ -50,7 +51,7 @@ fn kept(context: &Context, viewer: &Viewer) -> Vec<Kept> {
     let given: Vec<String> = all.iter().map(|one| one.id.clone()).collect();
     for one in all.iter_mut().filter(|one| one.id.is_empty()) {
         one.id = format!("r{}", &blake3::hash(one.script.name.as_bytes()).to_hex()[..24]);
-        // that of one which had this name before
+        // The derived id may belong to a script that had this name before it was renamed.
         while given.contains(&one.id) {
             one.id.push('x');
         }
@@ -62,7 +63,7 @@ pub(super) fn records(context: &Context, viewer: &Viewer) -> Vec<Value> {
     kept(context, viewer).iter().map(Kept::record).collect()
 }
 
-/// The text of one of the viewer's scripts, if the id is that of its blob.
+/// Returns the text of the viewer's script that has the given blob id.
 pub(crate) fn script_blob(context: &Context, viewer: &Viewer, id: &str) -> Option<String> {
     let all = if id.starts_with('s') { kept(context, viewer) } else { Vec::new() };
     all.into_iter().find(|one| one.blob() == id).map(|one| one.script.text)
@@ -93,7 +94,7 @@ pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
     listing::answer(&query, (condition, &["name", "isActive"]), &state(call), all)
 }
 
-/// The text of a blob, if the viewer may have it as a script.
+/// Reads a blob and returns its text if it is a valid script that the viewer is allowed to use.
 async fn checked(call: &Call, blob: &str) -> Result<String, SetError> {
     let bytes = blobs::read(&Mail::of(call).await?, call.id(blob)).await?;
     let bytes =
@@ -164,7 +165,8 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
     Ok(answer.end(&state(call)))
 }
 
-/// Brings scripts into use and out of it, in one step; which, and how they are now.
+/// Activates and deactivates scripts atomically. Returns the id and the new `isActive` value of
+/// each script that changed.
 async fn switch(call: &Call, wanted: &Afterwards, answer: &mut SetAnswer) -> Vec<(String, bool)> {
     let mut all = kept(&call.context, &call.viewer);
     let next = wanted.on_success_activate_script.as_deref().map(|id| call.id(id));
@@ -183,7 +185,7 @@ async fn switch(call: &Call, wanted: &Afterwards, answer: &mut SetAnswer) -> Vec
     }
 }
 
-/// Makes a script, or changes the one with this id.
+/// Creates a script, or updates the script with the given id.
 async fn store(call: &Call, id: Option<&str>, given: &Object) -> Result<Value, SetError> {
     let (all, owner) = (kept(&call.context, &call.viewer), call.viewer.id());
     let before = id.map(|id| all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found));

@@ -1,4 +1,5 @@
-//! What somebody has handed in, and what became of it (RFC 8621 §7).
+//! Read methods for EmailSubmission: the messages that a user has submitted and their status
+//! (RFC 8621 §7).
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,9 @@ const PROPERTIES: [&str; 11] = [
     "subject",
 ];
 
-/// What the store keeps for us. Submissions are the viewer's, in whichever account the email is: no member sees those of another.
+/// The JMAP data that the store keeps with a submission. A submission belongs to the viewer,
+/// whichever account holds the email, so members of a shared mailbox do not see each other's
+/// submissions.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Note {
     pub(super) account: String,
@@ -38,7 +41,7 @@ pub(super) struct Note {
 }
 
 impl Note {
-    /// That of a submission which is seen in the account of the call.
+    /// Returns the metadata of a submission if the submission is visible in the call's account.
     pub(super) fn of(call: &Call, submission: &Submission) -> Option<Self> {
         let note: Self = serde_json::from_str(&submission.note).ok()?;
         (!submission.forgotten && note.account == call.account.id()).then_some(note)
@@ -71,7 +74,8 @@ fn records(call: &Call, found: &Submissions) -> Vec<Value> {
     found.all.iter().filter_map(|(_, one)| Some(record(one, &Note::of(call, one)?))).collect()
 }
 
-/// For each store that has any: the number of its last change, and how many it had then.
+/// For each store that has submissions: the number of its latest change, and its submission count
+/// at that point.
 type Marks = BTreeMap<u64, (u64, usize)>;
 
 fn marks(found: &Submissions) -> Marks {
@@ -116,7 +120,7 @@ pub(super) async fn changes(call: &mut Call, arguments: Object) -> Answer {
     let changes = Changes::read(&arguments)?;
     let since = read_state(&changes.since_state).ok_or_else(Changes::forgotten)?;
     let found = all(call).await?;
-    // old ones go without a trace
+    // Old submissions expire without a tombstone, which only the count reveals.
     let is_whole = |(store, (last, count)): (&u64, &(u64, usize))| {
         found.all.iter().filter(|(at, one)| at.0 == *store && one.made <= *last).count() == *count
     };
@@ -158,7 +162,7 @@ fn condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
 
 pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
     let mut query = Query::read(&arguments)?;
-    // RFC 8621 §7.3 calls it so
+    // RFC 8621 §7.3 calls this sort property `sentAt`.
     for key in query.sort.iter_mut().filter(|key| key.property == "sentAt") {
         "sendAt".clone_into(&mut key.property);
     }

@@ -1,4 +1,4 @@
-//! `EmailSubmission/set`: sends, and calls back.
+//! `EmailSubmission/set`: submits messages and cancels submissions.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -24,9 +24,9 @@ use crate::{
     serve::{Answer, Call, Context, Viewer},
 };
 
-/// For how long after it went the same submission is taken for a repetition.
+/// The period after sending during which an identical submission is treated as a retry.
 const REPEATED: Duration = Duration::from_secs(24 * 3600);
-/// Characters of a subject that are kept.
+/// The maximum number of characters of the subject that are stored with a submission.
 const MAX_SUBJECT: usize = 200;
 
 #[derive(Deserialize)]
@@ -45,7 +45,7 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
     let patches = afterwards.on_success_update_email.unwrap_or_default();
     let mut found = submission::all(call).await?;
     let mut answer = set.begin(&submission::state_of(&found))?;
-    // the emails of those that succeed, by the client's name for the submission
+    // This maps each successful submission, by its id or `#` and its creation id, to its email id.
     let mut emails = BTreeMap::new();
     for (name, new) in &set.create {
         let reference = format!("#{name}");
@@ -85,12 +85,12 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
         let next = json!({ "accountId": call.account.id(), "update": update, "destroy": destroy });
         call.then.push(("Email/set", next.as_object().cloned().unwrap_or_default()));
     }
-    // what was done must be told, even if the store does not answer any more
+    // Completed changes must be reported even if the store has become unavailable.
     let state = submission::state(&call.context, &call.viewer).await;
     Ok(answer.end(&state.unwrap_or_else(|_| submission::state_of(&found))))
 }
 
-/// Cancels one, or without a patch destroys it; the id of its email.
+/// Cancels a submission, or destroys it if `patch` is `None`. Returns the id of its email.
 async fn change(
     call: &Call,
     found: &Submissions,
@@ -133,7 +133,7 @@ async fn change(
     }
 }
 
-/// The same for a request that comes again, whenever the message is to go.
+/// Returns a key that is the same for a retried request, regardless of the release time.
 fn key(call: &Call, email: &str, identity: &str, envelope: Option<&Envelope>) -> u128 {
     let all = envelope.into_iter().flat_map(|envelope| &envelope.rcpt_to);
     let mut recipients: Vec<&str> = all.map(|one| one.email.as_str()).collect();
@@ -144,7 +144,7 @@ fn key(call: &Call, email: &str, identity: &str, envelope: Option<&Envelope>) ->
     u128::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
-/// `patch`: what the client does to the email afterwards.
+/// Submits an email. `patch` is the client's `onSuccessUpdateEmail` patch for this submission.
 async fn create(
     call: &Call,
     new: &Object,
@@ -159,7 +159,8 @@ async fn create(
     let (owner, key) = (MailboxId(viewer.id().0), key(call, email, identity, given.as_ref()));
     let now = context.env.clock.now();
 
-    // before the email is looked at: the first time may have destroyed it
+    // Duplicates are detected before the email is read, because the first attempt may have
+    // destroyed the email.
     let earlier = context.stores.submissions(owner, Some(key), true).await?.all;
     let counts = |one: &&Submission| match one.status {
         UndoStatus::Pending => true,
@@ -213,7 +214,8 @@ async fn create(
         filed_in: is_filed.then(|| call.account.mailbox()),
     };
     match context.post.submit(letter).await.map_err(refused)? {
-        // overtaken by its repetition, which was called back: the draft has to stay one
+        // A retry overtook this request and was then cancelled. The call fails so that the email
+        // remains a draft.
         taken if taken.status == UndoStatus::Cancelled => {
             Err(SetError::forbidden("it was called back"))
         }
@@ -221,7 +223,8 @@ async fn create(
     }
 }
 
-/// Whether a patch moves an email from this folder among the sent mail of somebody else, and may.
+/// Returns whether the patch moves the email from the folder `from` to the Sent folder of another
+/// user's account, and the viewer is allowed to do so.
 async fn is_filed(call: &Call, from: FolderId, patch: Option<&Object>) -> Result<bool, SetError> {
     let Some(patch) = patch.filter(|_| !call.account.is_own()) else { return Ok(false) };
     let mut record = Object::from_iter([
@@ -239,7 +242,7 @@ async fn is_filed(call: &Call, from: FolderId, patch: Option<&Object>) -> Result
     Ok(sent.any(|folder| may_write(folder.id) && goes_there(folder.id)))
 }
 
-/// An email with its structure and its bytes.
+/// Returns an email with its MIME structure and its raw message.
 async fn load(call: &Call, id: &str) -> Result<(Email, Structure, Bytes), SetError> {
     let missing = || SetError::invalid("emailId", "there is no such email");
     let mail = Mail::of(call).await?;
@@ -250,7 +253,7 @@ async fn load(call: &Call, id: &str) -> Result<(Email, Structure, Bytes), SetErr
     Ok((email, structure, message))
 }
 
-/// Bytes of all that is not the text, as files.
+/// Returns the approximate decoded size in bytes of all parts other than the body text.
 fn attached(part: &Part) -> u64 {
     if !part.children.is_empty() {
         return part.children.iter().map(attached).sum();
@@ -259,7 +262,7 @@ fn attached(part: &Part) -> u64 {
     let stored = u64::from(part.end.saturating_sub(part.body));
     match part.encoding.as_str() {
         _ if is_text => 0,
-        // padding is not looked for
+        // The padding is not inspected, so its maximum of two bytes is subtracted.
         "base64" => (stored.saturating_sub(2 * u64::from(part.lines)) / 4 * 3).saturating_sub(2),
         _ => stored,
     }

@@ -1,4 +1,5 @@
-//! The out-of-office reply (RFC 8621 §8): that of the page of rules, which is a part of their script.
+//! VacationResponse methods (RFC 8621 §8). The response is the web UI's out-of-office reply, which
+//! is part of the Sieve script that the web UI generates.
 
 use mail_parser::decoders::html::html_to_text;
 use posthouse_filter::rules::{Away, MAX_SCRIPTS, PAGES, Stored, UserRules, forbidden, scripts};
@@ -14,7 +15,7 @@ const PROPERTIES: [&str; 7] =
     ["id", "isEnabled", "fromDate", "toDate", "subject", "textBody", "htmlBody"];
 const DAY: i64 = 24 * 3600;
 
-/// The rules of the pages, and whether they are in use.
+/// Returns the rules of the web UI's script, and whether that script is active.
 fn rules(all: &[Stored]) -> Option<(UserRules, bool)> {
     let script = all.iter().find(|script| script.name == PAGES)?;
     Some((UserRules::read(&script.text)?, script.active))
@@ -23,7 +24,7 @@ fn rules(all: &[Stored]) -> Option<(UserRules, bool)> {
 pub(super) fn record(context: &Context, viewer: &Viewer) -> Value {
     let (rules, active) = rules(&scripts(&context.directory, viewer.id().0)).unwrap_or_default();
     let Away { enabled, from, until, subject, text, .. } = rules.away;
-    // scripts count days in UTC
+    // Scripts evaluate dates in UTC.
     let begin = |day: &str| read_date(&format!("{}T00:00:00Z", day.trim()));
     let some = |text: String| Some(text).filter(|text| !text.is_empty());
     json!({
@@ -49,7 +50,8 @@ pub(super) async fn set(call: &mut Call, arguments: Object) -> Answer {
     Ok(answer.end(&state(call)))
 }
 
-/// The day of a moment, so many seconds before.
+/// Returns the UTC date of the time in the property `name` minus `seconds_before`, or an empty
+/// string if the property is not set.
 fn day(wanted: &Object, name: &str, before: i64) -> Result<String, SetError> {
     match text_of(wanted, name)? {
         "" => Ok(String::new()),

@@ -1,4 +1,4 @@
-//! Who asks, and whose mailboxes are open to them.
+//! The authenticated user of a request, and the accounts that this user can access.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::{Client, Context};
 
-/// Whoever asks.
+/// The authenticated user who made the request.
 #[derive(Clone)]
 pub(crate) struct Viewer {
     pub(crate) identity: Identity,
@@ -21,28 +21,29 @@ impl Viewer {
         self.identity.account.id
     }
 
-    /// For changes of the directory.
+    /// Returns the actor to which directory changes are attributed.
     pub(crate) fn actor(&self) -> Actor {
         Actor::Account(self.id())
     }
 }
 
-/// An account of JMAP: a mailbox as the viewer sees it.
+/// A JMAP account: a mailbox together with the viewer's access to it.
 #[derive(Clone)]
 pub(crate) struct Account {
-    /// Whose it is.
+    /// The directory account that owns the mailbox.
     pub(crate) owner: Arc<directory::Account>,
-    /// What is open of it; `None` in the viewer's own.
+    /// The access that has been granted to the viewer, or `None` for the viewer's own account.
     pub(crate) opened: Option<Opened>,
 }
 
 impl Account {
-    /// The id of somebody's account, which is that of the principal too (RFC 9670).
+    /// Returns the JMAP account id of a directory account, which is also its principal id
+    /// (RFC 9670).
     pub(crate) fn id_of(owner: AccountId) -> String {
         format!("a{}", owner.0.simple())
     }
 
-    /// The other way.
+    /// Parses a JMAP account id. Only the canonical form is accepted.
     pub(crate) fn owner_of(id: &str) -> Option<AccountId> {
         let owner = AccountId(Uuid::try_parse(id.strip_prefix('a')?).ok()?);
         (Self::id_of(owner) == id).then_some(owner)
@@ -60,7 +61,7 @@ impl Account {
         self.opened.is_none()
     }
 
-    /// What the viewer may do with a folder.
+    /// Returns the viewer's access to a folder.
     pub(crate) fn access(&self, folder: FolderId) -> Option<Access> {
         self.opened.as_ref().map_or(Some(Access::Own), |opened| opened.access(folder.0))
     }
@@ -71,7 +72,7 @@ impl Context {
         Account { owner: viewer.identity.account.clone(), opened: None }
     }
 
-    /// The viewer's own first.
+    /// Returns the accounts that the viewer can access, starting with the viewer's own.
     pub(crate) fn accounts(&self, viewer: &Viewer) -> Vec<Account> {
         let others = self.directory.shared_with(viewer.id()).into_iter();
         let others = others.filter(|opened| opened.owner != viewer.id());
@@ -79,7 +80,7 @@ impl Context {
         std::iter::once(self.own_account(viewer)).chain(others).collect()
     }
 
-    /// The account of this id, if anything in it is open to the viewer.
+    /// Returns the account with the given id if the viewer has access to any part of it.
     pub(crate) fn account(&self, viewer: &Viewer, id: &str) -> Option<Account> {
         match Account::owner_of(id)? {
             own if own == viewer.id() => Some(self.own_account(viewer)),

@@ -1,4 +1,4 @@
-//! The API (RFC 8620 §3): one call after the other.
+//! The API endpoint (RFC 8620 §3), which executes the method calls of a request in order.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -15,11 +15,12 @@ use super::{Answer, Call, Context, Viewer, area, problem, session::CORE, turns::
 use crate::codec::{Answers, Invocation, MethodError, Object, Request, RequestError, limits};
 
 const REQUESTS: Work = ("requests", limits::AT_ONCE);
-/// How long a request waits for its turn.
+/// The maximum time that a request waits for a concurrency permit.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// After so long no further method is begun.
+/// The time after which a request starts no further method call.
 const TIME: Duration = Duration::from_secs(90);
-/// Stands for the id of one's own account: our pages ask for the inbox before they have the session.
+/// An alias for the id of the user's own account. The web UI queries the inbox before it has
+/// fetched the Session object.
 const OWN: &str = "me";
 
 pub(super) async fn answer(
@@ -35,7 +36,8 @@ pub(super) async fn answer(
         Ok(request) => request,
         Err(error) => return refused(&error),
     };
-    // a client that goes away does not stop it half way: a message that is sent leaves the drafts
+    // The request runs in its own task so that a client disconnect cannot interrupt it. A message
+    // that has been sent must also be moved out of Drafts.
     let running = tokio::spawn(posthouse_store::Actor::present().does(async move {
         let _turn = turn;
         run(context, viewer, request).await
@@ -73,7 +75,7 @@ async fn run(context: Arc<Context>, viewer: Viewer, request: Request) -> Value {
     let mut call = Call { context: context.clone(), viewer, account, created, then: Vec::new() };
     let (mut answers, mut calls) = (Answers::default(), VecDeque::from(calls));
     let started = context.env.clock.monotonic();
-    // how many of the next calls follow from another: these are never left out
+    // This counts the implicit calls at the front of the queue, which are never skipped.
     let mut implied = 0_usize;
     while let Some(Invocation { name, arguments, id }) = calls.pop_front() {
         let is_late = context.env.clock.monotonic().saturating_sub(started) > TIME;

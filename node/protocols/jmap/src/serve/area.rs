@@ -1,4 +1,5 @@
-//! What an area of JMAP brings: capabilities, methods, states, routes.
+//! The registry of method groups. Each group provides capabilities, methods, push states and
+//! routes.
 
 use std::sync::Arc;
 
@@ -14,10 +15,10 @@ use crate::{
 
 pub(super) const ALL: [&Area; 3] = [&mail::AREA, &sending::AREA, &groupware::AREA];
 
-/// States by the names of their types.
+/// Pairs of type name and state string.
 pub(crate) type States = Result<Vec<(&'static str, String)>, MethodError>;
 
-/// Capabilities by their names.
+/// Pairs of capability URI and capability object.
 type Capabilities = Vec<(&'static str, Value)>;
 
 type Routes = Router<Arc<Context>>;
@@ -30,22 +31,24 @@ type FindStates = for<'a> fn(
 ) -> BoxFuture<'a, States>;
 
 pub(crate) struct Area {
-    /// What the server has.
+    /// Returns the server's capabilities.
     pub(crate) capabilities: fn(&Context) -> Capabilities,
-    /// What of that an account has. Its methods are refused in other accounts.
+    /// Returns the capabilities of an account. A method is rejected in an account that lacks its
+    /// capability.
     pub(crate) of_account: fn(&Context, &Viewer, &Account) -> Capabilities,
     pub(crate) methods: &'static [Method],
-    /// For news: the present states of those of its types that the filter takes.
+    /// Returns the current states of the group's types for push. Types that the filter rejects may
+    /// be omitted.
     pub(crate) states: FindStates,
-    /// Adds what it serves outside the API.
+    /// Adds the group's routes outside the API endpoint.
     pub(crate) routes: fn(Routes) -> Routes,
 }
 
 pub(crate) struct Method {
-    /// Such as `Email/get`.
+    /// The method name, such as `Email/get`.
     pub(crate) name: &'static str,
-    /// What a request must be using.
+    /// The capability that the request must list in `using`.
     pub(crate) capability: &'static str,
-    /// Its answer is given `accountId` afterwards.
+    /// The handler. The dispatcher adds `accountId` to its response.
     pub(crate) run: for<'a> fn(&'a mut Call, Object) -> BoxFuture<'a, Answer>,
 }

@@ -1,4 +1,4 @@
-//! One call of a method, and how it asks the store.
+//! The context of a method call, and the conversion of store errors to JMAP errors.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,23 +8,26 @@ use serde_json::Value;
 use super::{Account, Context, Viewer};
 use crate::codec::{MethodError, Object, SetError};
 
-/// The arguments of a method's answer.
+/// The arguments of a method response, or a method error.
 pub(crate) type Answer = Result<Value, MethodError>;
 
 pub(crate) struct Call {
     pub(crate) context: Arc<Context>,
     pub(crate) viewer: Viewer,
-    /// The one that `accountId` names.
+    /// The account that `accountId` specifies.
     pub(crate) account: Account,
-    /// Ids of records that were made in this request, by the client's names for them. What an answer lists as `created` is added after the
-    /// call; a method whose records name each other adds them itself.
+    /// Maps the creation ids of this request to record ids. The dispatcher adds the `created`
+    /// entries of a response after the call. A method whose records can refer to each other adds
+    /// them itself.
     pub(crate) created: BTreeMap<String, String>,
-    /// Methods that are run next, and answered under the same id (RFC 8620 §5.4, 8621 §7.5).
+    /// The implicit calls that run next and respond under the same method call id (RFC 8620 §5.4,
+    /// RFC 8621 §7.5).
     pub(crate) then: Vec<(&'static str, Object)>,
 }
 
 impl Call {
-    /// The id that is meant: `#name` stands for a record that was made in this request.
+    /// Resolves a `#` reference to a record that was created in this request. Any other id is
+    /// returned unchanged.
     pub(crate) fn id<'a>(&'a self, id: &'a str) -> &'a str {
         id.strip_prefix('#').and_then(|name| self.created.get(name)).map_or(id, String::as_str)
     }
@@ -46,7 +49,7 @@ impl From<Refusal> for MethodError {
         let kind = match &refusal {
             Refusal::Forgotten => "cannotCalculateChanges",
             Refusal::Changed => "stateMismatch",
-            // that of a new user is made in a moment
+            // The mailbox of a new user is created shortly after the account.
             Refusal::NoSuchMailbox(_) => "serverUnavailable",
             other if other.is_passing() || other.is_unfinished() => "serverUnavailable",
             Refusal::Limit(_) => "requestTooLarge",

@@ -1,4 +1,5 @@
-//! News by event source (RFC 8620 §7.3). Events name states only, so any node can tell them.
+//! Push through EventSource (RFC 8620 §7.3). Events contain only state strings, so any node can
+//! send them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,13 +29,14 @@ use tokio::{
 use super::{Account, Context, Viewer, area, problem, turns::Work};
 
 const LISTENERS: Work = ("listeners", 16);
-/// A burst of changes is one event.
+/// The delay that combines a burst of changes into one event.
 const GATHER: Duration = Duration::from_millis(200);
-/// When states are asked for again that could not be had.
+/// The delay before states that could not be read are requested again. It is also the time that a
+/// new stream waits for a concurrency permit.
 const AGAIN: Duration = Duration::from_secs(3);
-/// Longest silence: the listener closes connections on which nothing happens.
+/// The maximum time without output. The HTTP listener closes idle connections.
 const SILENCE: Duration = Duration::from_secs(60);
-/// Then the client comes again, and shows that it is still signed on.
+/// The time after which the stream ends. The client then reconnects and is authenticated again.
 const LIFE: Duration = Duration::from_secs(10 * 60);
 
 #[derive(Deserialize)]
@@ -47,18 +49,18 @@ pub(super) struct Wishes {
 struct Listener {
     context: Arc<Context>,
     viewer: Viewer,
-    /// `None`: all.
+    /// The types that the client subscribed to. `None` means all types.
     types: Option<BTreeSet<String>>,
     only_once: bool,
     ping: Option<Duration>,
     events: Receiver<Event>,
     updates: Receiver<Update>,
     accounts: BTreeMap<MailboxId, Account>,
-    /// The viewer's own, as they were last seen.
+    /// The viewer's own directory documents, as last seen.
     documents: Vec<(Vec<u8>, Arc<str>)>,
-    /// What the client has been told.
+    /// The states that the client is known to have.
     told: BTreeMap<(MailboxId, &'static str), String>,
-    /// Mailboxes to look at, and when.
+    /// The mailboxes whose states are read at `next_poll`.
     changed: BTreeSet<MailboxId>,
     due: Option<Instant>,
     ends: Instant,
@@ -94,13 +96,13 @@ pub(super) async fn answer(
     };
     listener.find_accounts();
     listener.look().await;
-    // who comes again has missed something, unless the states are those of the last event
+    // A reconnecting client has missed changes unless the current states match its last event id.
     let last = headers.get("last-event-id");
     if last.is_some_and(|last| last.as_bytes() != listener.event_id().as_bytes()) {
         listener.told.clear();
         listener.note_all();
     }
-    // no blank line behind a comment: some programs take that for an event without data
+    // No blank line follows the comment, because some clients treat that as an event without data.
     let first = futures_util::stream::iter([": listening\n".to_owned()]);
     let news = futures_util::stream::unfold(listener, |mut listener| async {
         Some((listener.next().await?, listener))
@@ -149,7 +151,8 @@ impl Listener {
         }
     }
 
-    /// Shares come and go, and some states of the own account stand in the directory.
+    /// Reloads the accessible accounts after a directory update. Shares can change, and some states
+    /// of the viewer's own account are stored in the directory.
     fn find_accounts(&mut self) {
         let all = self.context.accounts(&self.viewer).into_iter();
         let all = all.map(|account| (account.mailbox(), account)).collect();
@@ -159,7 +162,8 @@ impl Listener {
         };
         let others: Vec<_> = self.accounts.iter().filter(is_other).map(|(id, _)| *id).collect();
         others.into_iter().for_each(|mailbox| self.note(mailbox));
-        // an update does not say whose document it was
+        // A directory update does not identify the owner of the changed document, so the viewer's
+        // documents are compared.
         let own = self.viewer.id().0;
         let spaces = [Space::Identity, Space::Script, Space::Preferences, Space::Share].into_iter();
         let now = spaces.flat_map(|space| self.context.directory.documents(space, own.as_bytes()));
@@ -182,7 +186,8 @@ impl Listener {
         self.due.get_or_insert_with(Instant::now);
     }
 
-    /// The event for states that the client does not have.
+    /// Reads the states of the dirty mailboxes and returns an event for those that the client does
+    /// not have yet.
     async fn look(&mut self) -> Option<String> {
         let types = self.types.clone();
         let wants = move |name: &str| types.as_ref().is_none_or(|types| types.contains(name));
@@ -209,7 +214,7 @@ impl Listener {
             .then(|| format!("event: state\nid: {}\ndata: {change}\n\n", self.event_id()))
     }
 
-    /// Stands for all that the client has been told, on any node.
+    /// Returns a hash of all states that the client has. It is the same on every node.
     fn event_id(&self) -> String {
         blake3::hash(format!("{:?}", self.told).as_bytes()).to_hex()[..16].to_owned()
     }

@@ -1,4 +1,4 @@
-//! The session object (RFC 8620 §2).
+//! The Session object (RFC 8620 §2).
 
 use std::sync::Arc;
 
@@ -21,7 +21,8 @@ pub(super) async fn answer(
     uri: Uri,
     headers: HeaderMap,
 ) -> Json<Value> {
-    // the name and port by which the client came: it may know no other
+    // The URLs use the host name and port of the request, because the client may not be able to
+    // reach any other.
     let named = headers.get(header::HOST).and_then(|host| host.to_str().ok()?.parse().ok());
     let host: Option<Authority> = uri.authority().cloned().or(named);
     let base = format!("https://{}/jmap", host.as_ref().map_or(&*context.host, Authority::as_str));
@@ -61,7 +62,7 @@ impl Context {
         address.unwrap_or_else(|| account.owner.display_name.clone())
     }
 
-    /// An Account object.
+    /// Returns the Account object for an account.
     pub(crate) fn described(&self, viewer: &Viewer, account: &Account) -> Value {
         json!({
             "name": self.account_name(account),
@@ -71,7 +72,7 @@ impl Context {
         })
     }
 
-    /// Without its addresses.
+    /// Returns the Session object without its URLs.
     pub(super) fn session(&self, viewer: &Viewer) -> Value {
         let describe = |account: &Account| (account.id(), self.described(viewer, account));
         let own = self.own_account(viewer);

@@ -1,4 +1,4 @@
-//! How much of a node one user has at a time.
+//! Per-user concurrency limits on one node.
 
 use std::{
     collections::HashMap,
@@ -10,14 +10,16 @@ use parking_lot::Mutex;
 use posthouse_directory::AccountId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A kind of work, with how much of it one user has at a time.
+/// The name of a kind of operation, and the number of such operations that one user may run
+/// concurrently.
 pub(crate) type Work = (&'static str, usize);
 
 #[derive(Default)]
 pub(crate) struct Turns(Mutex<HashMap<(AccountId, Work), Weak<Semaphore>>>);
 
 impl Turns {
-    /// Several tabs of a browser do not know of each other, so whoever is beyond the limit waits a little.
+    /// Acquires a permit, or returns `None` after `timeout`. Browser tabs do not coordinate their
+    /// requests, so a request above the limit waits instead of failing immediately.
     pub(crate) async fn take(
         &self,
         user: AccountId,

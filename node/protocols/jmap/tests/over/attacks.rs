@@ -1,4 +1,5 @@
-//! What users and strangers may try (docs/attacks.md).
+//! Tests of attacks by authenticated users, unauthenticated clients and external senders
+//! (docs/attacks.md).
 
 use axum::body::{Body, Bytes};
 use posthouse_directory::{Access, Allow, Appearance, key};
@@ -114,7 +115,8 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
         "tooLarge"
     );
 
-    // one blob, named again and again: refused before the missing one is, so before anything is written
+    // One blob is referenced many times. The size error precedes the error for the missing blob,
+    // which shows that it occurs before anything is written.
     let mut files = vec![json!({ "blobId": anna.uploaded(vec![0; 1_000_000]).await }); 900];
     files.push(json!({ "blobId": "m999" }));
     let email =
@@ -122,7 +124,7 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
     let answer = anna.call("Email/set", json!({ "create": { "a": email } })).await;
     assert_eq!(answer["notCreated"]["a"]["type"], "tooLarge");
 
-    // each answer is four times the one before it
+    // Each response is four times the size of the previous one.
     let mut calls = vec![json!(["Core/echo", { "a": "x".repeat(100_000) }, "0"])];
     calls.extend((1..32).map(|n| {
         let last = json!({ "resultOf": (n - 1).to_string(), "name": "Core/echo", "path": "" });
@@ -146,7 +148,7 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
     }
 }
 
-/// Every method and every route that there is, with all that Anna has, in her account and in Ben's own.
+/// Ben tries every method and route with all of Anna's ids, both in her account and in his own.
 #[tokio::test]
 async fn a30_annas_ids_give_ben_nothing() {
     let site = Site::new().await;

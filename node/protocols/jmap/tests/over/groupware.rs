@@ -1,4 +1,4 @@
-//! Calendars, tasks, notes and contacts.
+//! Tests and helpers for calendars, tasks, notes and contacts.
 
 mod cards;
 mod events;
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Person, Site};
 
-/// Nobody may write to `closed.test`.
+/// Returns a calendar service that forbids sending to `closed.test`.
 pub fn planner(directory: &Directory, stores: &Stores, env: &Environment) -> Arc<Planner> {
     Arc::new(Planner {
         directory: directory.clone(),
@@ -35,7 +35,7 @@ pub fn planner(directory: &Directory, stores: &Stores, env: &Environment) -> Arc
     })
 }
 
-/// Somebody who works with records of one type in one account.
+/// A client for the records of one type in one account.
 #[derive(Clone)]
 struct Desk {
     person: Person,
@@ -51,7 +51,7 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_else(|| panic!("{value}")).to_owned()
 }
 
-/// A record with more in it.
+/// Returns `record` with the properties of `more` added.
 fn with(mut record: Value, more: Value) -> Value {
     record.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     record
@@ -67,12 +67,12 @@ impl Desk {
         self.person.call(&format!("{}/{method}", self.kind), with(usual, arguments)).await
     }
 
-    /// The id of the first one.
+    /// Returns the id of the first record.
     async fn first(&self) -> String {
         text(&self.call("get", json!({})).await["list"][0]["id"])
     }
 
-    /// Null if it is not found.
+    /// Returns the record, or null if it is not found.
     async fn get(&self, id: &str) -> Value {
         self.call("get", json!({ "ids": [id] })).await["list"][0].clone()
     }
@@ -96,7 +96,8 @@ impl Desk {
         assert_eq!(answer["destroyed"], json!([id]), "{answer}");
     }
 
-    /// The types of the refusals of these changes; `done` where there is none.
+    /// Calls `/set` and returns the error types separated by spaces, or `done` if there are no
+    /// errors.
     async fn refusals(&self, changes: Value) -> String {
         let answer = self.call("set", changes).await;
         let lists =
@@ -116,7 +117,7 @@ impl Desk {
         answer["ids"].clone()
     }
 
-    /// The single dates between two days.
+    /// Returns the occurrences between two dates.
     async fn dates(&self, after: &str, before: &str) -> Vec<Value> {
         let filter =
             json!({ "after": format!("{after}T00:00:00"), "before": format!("{before}T00:00:00") });
@@ -146,12 +147,12 @@ fn number(id: &str) -> u64 {
     id[1..].parse().unwrap()
 }
 
-/// Stores a text as a phone would, and says the id of its record.
+/// Stores an object as a DAV client would and returns its record id.
 async fn put(site: &Site, place: (&Person, &str), name: &str, text: &str) -> String {
     put_as(site, place, name, (text, text)).await
 }
 
-/// The same, with the facts of another text.
+/// Stores an object with the index metadata of the calendar `other` and returns its record id.
 async fn put_as(
     site: &Site,
     (owner, folder): (&Person, &str),
@@ -177,7 +178,7 @@ async fn put_as(
     format!("o{}", id.0)
 }
 
-/// What a phone would get, without the line that says when it was changed.
+/// Returns the content that a DAV client would receive, without the modification timestamp.
 async fn stored(site: &Site, (owner, folder): (&Person, &str), id: &str) -> String {
     let (mailbox, folder) = (MailboxId(owner.id.0), FolderId(number(folder)));
     let which = Which::Ids(vec![ObjectId(number(id))]);
@@ -190,7 +191,7 @@ async fn stored(site: &Site, (owner, folder): (&Person, &str), id: &str) -> Stri
     text.split_inclusive('\n').filter(|line| !is_stamp(line)).collect()
 }
 
-/// All messages that wait to be sent: the head of each, and its event unfolded.
+/// Returns the header and the unfolded calendar part of each message in the spool.
 async fn sent(site: &Site) -> Vec<(String, String)> {
     let ask = async |request| site.stores.request_in(GroupId(1), request).await.unwrap();
     let request = Request::Spool { after: SpoolId(0), limit: 1000, due: None };

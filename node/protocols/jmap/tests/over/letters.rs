@@ -1,4 +1,4 @@
-//! Mail for tests to begin with.
+//! Message fixtures and mail helpers for the tests.
 
 use posthouse_directory::{Access, AccountId, Share};
 use posthouse_store::{Flags, MailboxId, Message, NewItem, Request, Response};
@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::{Person, Site};
 
-/// Text in two forms with a picture, a file, an invitation and a message; its subject is Latin-1 and its lines end with LF.
+/// A message with text and HTML bodies, an inline image, an attachment, an invitation and an
+/// attached message. Its subject is Latin-1 and its lines end with LF.
 pub const RICH: &str = "From: =?iso-8859-1?Q?J=F6rg?= <joerg@far.example>
 To: Team: anna@example.test, \"Ben B.\" <ben@example.test>;, chen@example.test
 Subject: =?iso-8859-1?Q?Gr=FC=DFe?= <b>
@@ -72,7 +73,7 @@ pub fn text(value: &Value) -> String {
 }
 
 impl Site {
-    /// Puts a message into a folder as IMAP would.
+    /// Appends a message to a folder as IMAP would.
     pub async fn put(&self, owner: AccountId, folder: &str, message: &str) {
         let received = posthouse_cluster::Environment::real().clock.now();
         let item = NewItem {
@@ -88,14 +89,14 @@ impl Site {
         assert!(matches!(self.stores.request(request).await.unwrap(), Response::Appended { .. }));
     }
 
-    /// The id of a new message in Anna's inbox.
+    /// Appends a message to Anna's inbox and returns its email id.
     pub async fn for_anna(&self, message: &str) -> String {
         let state = self.anna.call("Email/get", json!({ "ids": [] })).await["state"].take();
         self.put(self.anna.id, "INBOX", message).await;
         text(&self.anna.call("Email/changes", json!({ "sinceState": state })).await["created"][0])
     }
 
-    /// Of Anna's with Ben.
+    /// Shares one of Anna's folders with Ben, or removes the share.
     pub async fn share_folder(&self, folder: &str, access: Option<Access>) {
         self.change(Share::set(self.anna.id, folder[1..].parse().unwrap(), self.ben.id, access))
             .await;
@@ -115,7 +116,7 @@ impl Person {
         answer["list"][0].take()
     }
 
-    /// The id of a new blob.
+    /// Uploads a blob and returns its id.
     pub async fn uploaded(&self, bytes: impl Into<axum::body::Body>) -> String {
         text(&self.send("POST", "/jmap/upload/me", &[], bytes).await.json()["blobId"])
     }

@@ -1,4 +1,4 @@
-//! Emails, threads and blobs (RFC 8621 §3 to §5).
+//! Tests of emails, threads and blobs (RFC 8621 §3 to §5).
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Folders, one's own and those of others (RFC 8621 §2, RFC 9670).
+//! Tests of own and shared folders (RFC 8621 §2, RFC 9670).
 
 use posthouse_directory::{Access, Kind, Share, State, User};
 use posthouse_store::{FolderUse, MailboxId, Request};
@@ -143,7 +143,8 @@ async fn a_colleague_has_the_shared_folder_and_nothing_beside_it() {
         json!({ "$seen": true })
     );
 
-    // the inbox is older than the state, so only its end tells Ben of it
+    // The inbox's content is older than the state, so only the changed state suffix tells Ben's
+    // client about it.
     site.share_folder(&inbox, Some(Access::Read)).await;
     assert_eq!(
         there("Email/changes", json!({ "sinceState": threads["state"] })).await["type"],

@@ -1,5 +1,5 @@
-//! JMAP over a real directory and store, in this process.
-#![allow(clippy::unwrap_used, unreachable_pub)] // a test fails by panicking
+//! In-process JMAP tests against a real directory and store.
+#![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
 mod groupware;

@@ -1,4 +1,4 @@
-//! What holds for every request (RFC 8620 §2, §3).
+//! Tests of the Session object and of request processing (RFC 8620 §2, §3).
 
 use serde_json::json;
 

@@ -1,4 +1,5 @@
-//! Identities, submissions, rules, quota and principals. The way of a message behind the counter is tested with SMTP.
+//! Tests of identities, submissions, Sieve scripts, quotas and principals. The SMTP tests cover
+//! what happens after the submission service accepts a message.
 
 use futures_util::future::BoxFuture;
 use posthouse_cluster::Environment;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Person, Site, account};
 
-/// Takes every letter but those to `nobody`.
+/// A submission service that accepts every message except those addressed to `nobody`.
 pub struct Counter(pub Stores);
 
 impl PostOffice for Counter {
@@ -41,7 +42,7 @@ impl PostOffice for Counter {
     fn note_cancelled(&self, _: &Submission) {}
 }
 
-/// The recipients of each entry.
+/// Returns the recipients of each spool entry.
 async fn spooled(site: &Site) -> Vec<Vec<String>> {
     let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
     let Ok(Response::Spool(all)) = site.stores.request(request).await else { panic!() };
@@ -63,14 +64,14 @@ async fn upload(person: &Person, text: &str) -> Value {
     answer.await.json()["blobId"].take()
 }
 
-/// The new record, or the error.
+/// Creates a record and returns its server-set properties or the error.
 async fn create(person: &Person, kind: &str, new: Value) -> Value {
     let mut answer = person.call(&format!("{kind}/set"), json!({ "create": { "x": new } })).await;
     let list = if answer["created"].is_null() { "notCreated" } else { "created" };
     answer[list]["x"].take()
 }
 
-/// What else has changed, or the error.
+/// Updates a record and returns the additional changes that the server made, or the error.
 async fn update(person: &Person, kind: &str, id: &Value, patch: Value) -> Value {
     let id = id.as_str().unwrap();
     let mut answer = person.call(&format!("{kind}/set"), json!({ "update": { id: patch } })).await;
@@ -154,7 +155,8 @@ async fn a_submission_is_held_called_back_and_sent_once() {
     assert_eq!((&filed["mailboxIds"], &filed["keywords"]), (&json!({ sent: true }), &json!({})));
     let gone = &first[0][1]["created"]["s"];
     assert_eq!((&gone["undoStatus"], &gone["threadId"]), (&json!("final"), &filed["threadId"]));
-    // the answer was lost, the second time after the email was destroyed
+    // The client retries as if the response had been lost. The second retry happens after the email
+    // was destroyed.
     set["onSuccessUpdateEmail"] = Value::Null;
     set["onSuccessDestroyEmail"] = json!(["#s"]);
     for destroyed in [json!([email]), Value::Null] {
@@ -190,7 +192,8 @@ async fn there_is_an_identity_for_each_address_that_one_may_write_as() {
         anna.call("Identity/get", json!({ "accountId": format!("a{}", info.0.simple()) })).await;
     assert_eq!(shared["list"], json!([all[2]]));
 
-    // the counter sees whether the shared mailbox needs a copy
+    // The mock submission service checks whether the shared mailbox needs a copy of the sent
+    // message.
     site.make_mailbox(info, None).await;
     let in_info = async |name: &str, mut arguments: Value| {
         arguments["accountId"] = shared["accountId"].clone();

@@ -1,4 +1,4 @@
-//! The router in this process, over a real directory and store.
+//! An in-process JMAP router with a real directory and store.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -30,7 +30,7 @@ pub struct Site {
     pub domain: DomainId,
     pub anna: Person,
     pub ben: Person,
-    /// Has not signed on.
+    /// An unauthenticated client.
     pub stranger: Person,
     _node: Node,
     _folder: tempfile::TempDir,
@@ -99,7 +99,7 @@ impl Site {
         Self::with(Environment::real()).await
     }
 
-    /// Returns a site on which everything happens in the same millisecond.
+    /// Returns a server on which everything happens in the same millisecond.
     pub async fn with_fixed_clock() -> Self {
         let env = Environment::real();
         let clock = Arc::new(FixedClock(env.clock.clone(), env.clock.now()));
@@ -177,18 +177,18 @@ impl Site {
 }
 
 impl Person {
-    /// The id of the own account.
+    /// Returns the id of the user's own account.
     pub fn account(&self) -> String {
         format!("a{}", self.id.0.simple())
     }
 
-    /// All that the router knows, as it names them.
+    /// Returns the path patterns of all routes under `/jmap/`.
     pub fn routes(&self) -> std::collections::BTreeSet<String> {
         let told = format!("{:?}", self.router);
         told.split('"').filter(|word| word.starts_with("/jmap/")).map(str::to_owned).collect()
     }
 
-    /// The answer as soon as it begins.
+    /// Sends a request and returns the response without reading its body.
     pub async fn open(
         &self,
         method: &str,
@@ -228,7 +228,7 @@ impl Person {
         self.send("POST", "/jmap/api", &kind, request.to_string()).await
     }
 
-    /// The answers to calls, which use all that there is.
+    /// Sends method calls with all capabilities in `using` and returns the method responses.
     pub async fn calls(&self, calls: Value) -> Value {
         let session = self.get("/jmap/session").await.json();
         let using: Vec<_> = session["capabilities"].as_object().unwrap().keys().collect();
@@ -237,7 +237,8 @@ impl Person {
         answer.json()["methodResponses"].take()
     }
 
-    /// The arguments of the answer to one call, or of its error; in the own account unless it names another.
+    /// Sends one method call and returns the arguments of its response or error. `accountId`
+    /// defaults to the user's own account.
     pub async fn call(&self, name: &str, mut arguments: Value) -> Value {
         arguments.as_object_mut().unwrap().entry("accountId").or_insert(json!(self.account()));
         self.calls(json!([[name, arguments, "0"]])).await[0][1].take()

@@ -1,4 +1,4 @@
-//! A web that exists in this file only: no test opens a connection.
+//! A mock HTTP client for remote images, so that no test opens a connection.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 
 pub const GIF: &str = "GIF89a as far as anybody looks";
 
-/// Every address has a picture, so that only the guard keeps one from being shown.
+/// Serves an image from every address, so that only the proxy's own checks can block one.
 pub struct Pretended;
 
 impl posthouse_jmap::Web for Pretended {

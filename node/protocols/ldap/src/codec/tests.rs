@@ -4,7 +4,6 @@ use proptest::prelude::*;
 use super::*;
 use crate::ber::MAX_ELEMENTS;
 
-/// An element.
 fn tlv(tag: u8, content: &[u8]) -> Vec<u8> {
     let mut out = vec![tag, 0x84];
     out.extend_from_slice(&(content.len() as u32).to_be_bytes());
@@ -117,7 +116,7 @@ fn hostile_ber_is_refused_before_it_costs_anything() {
         search(&filter)
     };
     let wide = |items: usize| search(&tlv(0xA0, &[0x87, 0x02, b'c', b'n'].repeat(items)));
-    // over 100,000 levels without an end
+    // This filter has over 100,000 unterminated levels.
     let mut bottomless =
         vec![0x30, 0x83, 0x03, 0xFF, 0xF0, 0x02, 0x01, 0x01, 0x63, 0x83, 0x03, 0xFF, 0xE0];
     for _ in 0..131_200 {
@@ -162,7 +161,7 @@ proptest! {
         let _ = one(&[&[0x30, 0x82, 0x01, 0x2C][..], &bytes].concat());
     }
 
-    /// Valid requests with some bytes changed, cut or doubled.
+    /// Mutates valid requests by changing, removing or inserting bytes.
     #[test]
     fn mutated_requests_never_panic_and_never_read_beyond_their_end(
         which in 0usize..4,

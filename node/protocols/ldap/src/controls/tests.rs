@@ -35,7 +35,7 @@ fn numbers(tag: u8, numbers: &[u32]) -> Vec<u8> {
     if tag == 0 { content } else { write(tag, &content) }
 }
 
-/// As OpenLDAP's tools and Windows' library encode them.
+/// The encodings are those of the OpenLDAP tools and the Windows LDAP library.
 #[test]
 fn controls_are_read_as_clients_send_them() {
     let sort = b"\x30\x0b\x30\x04\x04\x02cn\x30\x03\x04\x01x".to_vec();

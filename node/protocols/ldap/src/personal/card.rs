@@ -1,23 +1,24 @@
-//! A vCard as an entry of the address book.
+//! Converts a vCard to an address book entry.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, DomainId, Kind, Origin, Person, PersonEntry, State};
 use posthouse_groupware::{Card, Component, Version};
 use uuid::Uuid;
 
-/// Most letters of a value, and most addresses of a contact.
+/// The limits on the length of a value and on the number of addresses of a contact.
 const MAX_LETTERS: usize = 200;
 const MAX_ADDRESSES: usize = 8;
 
-/// Whether it is somebody's own contact.
 pub(crate) fn is_personal(id: AccountId) -> bool {
     matches!(id.0.as_u64_pair(), (PERSONAL, _))
 }
 
-/// Upper half of the ids: no account has it, since it is of no version of UUID.
+/// The upper half of the ids of personal contacts. No account id has it, because it encodes no
+/// valid UUID version.
 const PERSONAL: u64 = 0xc047_ac75 << 32;
 
-/// `object`: its number in the store. `None`: it cannot be read, or has no name.
+/// Converts a vCard. `object` is its id in the store. Returns `None` if the vCard cannot be parsed
+/// or has no name.
 pub(super) fn entry(object: u64, text: &[u8], changed: Timestamp) -> Option<PersonEntry> {
     let text = Card::parse(text).ok()?.in_version(Version::Three);
     let card = Card::parse(&text).ok()?;
@@ -69,7 +70,8 @@ fn short(text: &str) -> String {
     text.trim().chars().take(MAX_LETTERS).collect()
 }
 
-/// Street, then postal code and town, region, country, a line each (RFC 6350 §6.3.1).
+/// Formats street, postal code with city, region and country, each on its own line
+/// (RFC 6350 §6.3.1).
 fn postal(parts: &[String]) -> String {
     let part = |at: usize| parts.get(at).map_or("", String::as_str);
     let town = format!("{} {}", part(5), part(3));
@@ -77,7 +79,8 @@ fn postal(parts: &[String]) -> String {
     lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
-/// What stands between the semicolons of the first line of a name; seven at most, as an address has.
+/// Splits the first property with this name at its semicolons. Parsing stops after seven
+/// components, the number in an address.
 fn parts(card: Component<'_>, name: &str) -> Vec<String> {
     let value = card.first(name).map(|line| line.value()).unwrap_or_default();
     let (mut parts, mut part, mut letters) = (Vec::new(), String::new(), value.chars());

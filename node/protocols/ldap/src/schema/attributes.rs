@@ -1,10 +1,10 @@
-//! The attributes of the address book, one a line.
+//! The table of address book attributes, one per line.
 
 use super::{AttributeSpec, Rule, Use, kinds::Kind, values::*};
 
 macro_rules! attributes {
     ($([$($name:literal),+] $oid:literal $rule:ident $given:ident $searched:literal $values:expr, $doc:literal;)*) => {
-        /// All attributes.
+        /// All attribute types of the address book.
         pub static ATTRIBUTES: &[AttributeSpec] = &[$(AttributeSpec {
             names: &[$($name),+], oid: $oid, rule: Rule::$rule, given: Use::$given, searched: $searched,
             values: $values, description: $doc,

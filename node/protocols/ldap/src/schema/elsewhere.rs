@@ -1,12 +1,13 @@
-//! Attributes of other directories that have no values here. A filter that asks for one is not undefined: nobody has it, and
-//! whoever looks for those without it finds everybody (RFC 4511 §4.5.1.7).
+//! Attributes of other directories that have no values here. A filter item on such an attribute is
+//! false rather than undefined, so its negation matches every entry (RFC 4511 §4.5.1.7).
 
 use ldap3_proto::proto::LdapFilter;
 
 use super::kinds::Kinds;
 use crate::dn::Dn;
 
-/// Attributes of Active Directory's people and groups, of `inetOrgPerson`, of Unix accounts, and of mail servers.
+/// Attributes of Active Directory users and groups, `inetOrgPerson`, Unix accounts and mail
+/// servers.
 const ABSENT: &str = "\
     assistant audio businessCategory buildingName c carLicense cellPhone co comment countryCode countryName \
     departmentNumber description destinationIndicator directReports displayNamePrintable division employeeID \
@@ -29,7 +30,8 @@ const ABSENT: &str = "\
     loginShell mailAlternateAddress mailEnabled mailForwardingAddress mailHost mailLocalAddress mailPrimaryAddress \
     mailQuota mailRoutingAddress nsAccountLock nsRole pwdAccountLockedTime uidNumber unixHomeDirectory";
 
-/// Beginnings of names of which there are too many to list: of Microsoft's servers, Macs, Samba, Mozilla, Unix.
+/// The prefixes of attribute families that are too large to list, from Microsoft servers, macOS,
+/// Samba, Mozilla and Unix.
 const FAMILIES: &[&str] = &[
     "apple-",
     "extensionAttribute",
@@ -49,7 +51,7 @@ const FAMILIES: &[&str] = &[
     "xmozilla",
 ];
 
-/// Whether other directories have an attribute of this name.
+/// Returns whether this is a known attribute of other directories.
 pub(crate) fn is_known(name: &str) -> bool {
     let begins = |family: &&str| {
         name.get(..family.len()).is_some_and(|start| start.eq_ignore_ascii_case(family))
@@ -58,20 +60,21 @@ pub(crate) fn is_known(name: &str) -> bool {
         || FAMILIES.iter().any(begins)
 }
 
-/// Whom an item of a filter finds that asks for such an attribute; `None`: nobody knows it.
+/// Returns the kinds of entry that a filter item on such an attribute matches, or `None` if the
+/// attribute is unknown.
 pub(crate) fn found_by(name: &str, item: &LdapFilter) -> Option<Kinds> {
     let present = matches!(item, LdapFilter::Present(_));
     Some(match name.to_ascii_lowercase().as_str() {
-        // who has a mailbox
+        // Clients test these attributes to find users with a mailbox.
         "homemdb" | "msexchhomeservername" | "msexchmailboxguid" if present => Kinds::USERS,
         "homemdb" => Kinds::NONE,
-        // whoever is shown is in the list of everybody
+        // Every visible account is in the global address list.
         "showinaddressbook" => match item {
             LdapFilter::Present(_) => Kinds::ACCOUNTS,
             LdapFilter::Equality(_, list) if is_global_list(list) => Kinds::ACCOUNTS,
             _ => Kinds::NONE,
         },
-        // never: the greatest number, or 0
+        // Accounts appear never to expire, which is expressed as 0 or the maximum value.
         "accountexpires" => match item {
             LdapFilter::Present(_) | LdapFilter::GreaterOrEqual(..) => Kinds::USERS,
             LdapFilter::Equality(_, at) if matches!(at.trim(), "0" | "9223372036854775807") => {
@@ -84,7 +87,7 @@ pub(crate) fn found_by(name: &str, item: &LdapFilter) -> Option<Kinds> {
     })
 }
 
-/// Whether a name is that of an Exchange list of everybody, in whatever language it is called.
+/// Returns whether a DN names an Exchange global address list, whatever the list's localised name.
 fn is_global_list(name: &str) -> bool {
     let part = ("cn".to_owned(), "all global address lists".to_owned());
     Dn::parse(name).is_some_and(|name| name.0.contains(&part))

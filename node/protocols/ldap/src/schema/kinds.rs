@@ -1,16 +1,15 @@
-//! What all entries of one kind have in common. Clients of Active Directory ask for little else in most parts of their
-//! filters, and it is known before the first entry is looked at.
+//! Attribute values that are constant for each kind of entry. Filters from Active Directory clients
+//! consist largely of such tests, which can be resolved before any entry is examined.
 
 use posthouse_directory::{KindView, ResourceKind, Rights};
 
-/// What an entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     User,
     Contact,
-    /// A group that gives rights.
+    /// A group that grants rights.
     Security,
-    /// A group for mail only.
+    /// A group that is used only for mail.
     List,
     Room,
     Equipment,
@@ -20,7 +19,7 @@ pub(crate) enum Kind {
     Schema,
 }
 
-/// Texts that entries of a kind have in an attribute.
+/// The values of an attribute for one kind of entry.
 type Texts = &'static [&'static str];
 
 impl Kind {
@@ -37,7 +36,6 @@ impl Kind {
         Self::Schema,
     ];
 
-    /// The kind of an account.
     pub(crate) fn of(kind: &KindView<'_>) -> Self {
         match kind {
             KindView::User(_) => Self::User,
@@ -51,7 +49,7 @@ impl Kind {
         }
     }
 
-    /// The kind of an entry that is no account, by its last class.
+    /// Returns the kind of an entry that is not an account, given its last object class.
     pub(crate) fn of_class(class: &str) -> Self {
         match class {
             "domain" => Self::Domain,
@@ -61,7 +59,7 @@ impl Kind {
         }
     }
 
-    /// Its classes; the structural one is the last that is not Apple's.
+    /// Returns the object classes. The structural class is the last one that is not Apple's.
     pub(super) fn classes(self) -> Texts {
         match self {
             Self::User | Self::Contact => {
@@ -77,8 +75,9 @@ impl Kind {
         }
     }
 
-    /// Classes of other directories that clients look for the same kind of entry by. They match, but are not shown: the
-    /// entries do not have all that those classes ask for.
+    /// Returns the classes by which clients of other directories search for this kind of entry.
+    /// They match in filters but are not returned, because the entries lack some of their required
+    /// attributes.
     fn also_classes(self) -> Texts {
         match self {
             Self::User => &["user", "securityPrincipal", "mailRecipient", "officePerson"],
@@ -92,8 +91,8 @@ impl Kind {
         }
     }
 
-    /// What Active Directory sorts it under (`objectCategory`), and other classes that stand for the same there; the first is
-    /// the category's own name.
+    /// Returns the Active Directory `objectCategory`, followed by the class names that Active
+    /// Directory treats as equivalent to it.
     pub(super) fn categories(self) -> Texts {
         match self {
             Self::User | Self::Contact | Self::Room | Self::Equipment => {
@@ -106,12 +105,12 @@ impl Kind {
         }
     }
 
-    /// `userAccountControl` (MS-ADTS §2.2.16): an ordinary account that is not disabled.
+    /// Returns `userAccountControl` (MS-ADTS §2.2.16): a normal, enabled account.
     pub(super) fn account_control(self) -> Texts {
         if self == Self::User { &["512"] } else { &[] }
     }
 
-    /// `sAMAccountType` (MS-SAMR §2.2.1.9).
+    /// Returns `sAMAccountType` (MS-SAMR §2.2.1.9).
     pub(super) fn account_type(self) -> Texts {
         match self {
             Self::User => &["805306368"],
@@ -121,7 +120,8 @@ impl Kind {
         }
     }
 
-    /// `groupType` (MS-ADTS §2.2.12): universal groups, with the highest bit for rights.
+    /// Returns `groupType` (MS-ADTS §2.2.12): a universal group, with the top bit set for a
+    /// security group.
     pub(super) fn group_type(self) -> Texts {
         match self {
             Self::Security => &["-2147483640"],
@@ -130,12 +130,12 @@ impl Kind {
         }
     }
 
-    /// `primaryGroupID`: everybody is in the group that all users of a domain are in.
+    /// Returns `primaryGroupID`, which is Domain Users for every user.
     pub(super) fn primary_group(self) -> Texts {
         if self == Self::User { &["513"] } else { &[] }
     }
 
-    /// `msExchRecipientDisplayType`.
+    /// Returns `msExchRecipientDisplayType`.
     pub(super) fn display_type(self) -> Texts {
         match self {
             Self::User => &["1073741824"],
@@ -148,7 +148,7 @@ impl Kind {
         }
     }
 
-    /// `msExchRecipientTypeDetails`.
+    /// Returns `msExchRecipientTypeDetails`.
     pub(super) fn type_details(self) -> Texts {
         match self {
             Self::User => &["1"],
@@ -162,7 +162,8 @@ impl Kind {
     }
 }
 
-/// All that an attribute matches by, of entries of a kind; `None`: each entry has its own.
+/// Returns a function that gives the values that an attribute matches for each kind of entry, or
+/// `None` if the values vary by entry.
 pub(crate) fn common(attribute: &str) -> Option<fn(Kind) -> Vec<&'static str>> {
     Some(match attribute {
         "objectClass" => |kind| [kind.classes(), kind.also_classes()].concat(),
@@ -177,7 +178,7 @@ pub(crate) fn common(attribute: &str) -> Option<fn(Kind) -> Vec<&'static str>> {
     })
 }
 
-/// Some of the kinds.
+/// A set of entry kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Kinds(u16);
 
@@ -185,10 +186,10 @@ impl Kinds {
     pub(crate) const NONE: Self = Self(0);
     pub(crate) const ALL: Self = Self((1 << Kind::ALL.len()) - 1);
     pub(crate) const USERS: Self = Self(1 << Kind::User as u16);
-    /// Whatever is an account.
+    /// All kinds that are accounts.
     pub(crate) const ACCOUNTS: Self = Self((1 << Kind::Root as u16) - 1);
 
-    /// Those for which something holds.
+    /// Returns the kinds that satisfy a predicate.
     pub(crate) fn that(holds: impl Fn(Kind) -> bool) -> Self {
         let bits = Kind::ALL.into_iter().filter(|kind| holds(*kind)).map(|kind| 1 << kind as u16);
         Self(bits.sum())

@@ -1,4 +1,4 @@
-//! What an entry has in each attribute.
+//! Computes the attribute values of an account.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountView, KindView, PersonView};
@@ -18,7 +18,7 @@ pub(super) fn person<'a>(
     one(field(&entry.person()))
 }
 
-/// The name that is shown: of those who have none, their name in the domain.
+/// Returns the display name, falling back to the account name.
 pub(crate) fn shown_name<'a>(entry: &AccountView<'a>) -> &'a str {
     let shown = entry.display_name.trim();
     if shown.is_empty() { entry.name } else { shown }
@@ -33,7 +33,8 @@ pub(super) fn common_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
     names
 }
 
-/// Surname; the class requires one, so that those without get the last word of their name.
+/// Returns the surname. The `person` class requires one, so the last word of the display name is
+/// the fallback.
 pub(super) fn surname(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     let given = person(entry, |p| p.surname);
     if !given.is_empty() || !matches!(entry.kind, KindView::User(_) | KindView::Contact(_)) {
@@ -51,7 +52,8 @@ pub(super) fn uid(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
     }
 }
 
-/// The name that nobody else has: a device at which somebody signs on must not take another one for him.
+/// Returns the unique account name, so that a device at which a user logs in cannot confuse two
+/// users.
 pub(super) fn account_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
     match entry.kind {
         KindView::Contact(_) | KindView::Alias(_) => Vec::new(),
@@ -61,7 +63,8 @@ pub(super) fn account_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> 
     }
 }
 
-/// The short name of the directory; else the login name without a domain, of those who have one, or the local part of the address.
+/// Returns the alias from the source directory. The fallback is a user's unqualified login name or,
+/// for other entries, the local part of the address.
 pub(super) fn nickname(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     match entry.kind {
         _ if !entry.nickname.is_empty() => one(entry.nickname),
@@ -86,7 +89,7 @@ pub(super) fn office(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     }
 }
 
-/// The postal address in one line.
+/// Returns the postal address on one line.
 pub(super) fn street(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     let line = |text: String| {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -95,7 +98,7 @@ pub(super) fn street(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     person(entry, |p| p.postal_address).into_iter().map(line).collect()
 }
 
-/// A GUID as Apple's directories spell it.
+/// Formats a GUID as Apple's directories do.
 pub(super) fn guid(id: uuid::Uuid) -> String {
     id.hyphenated().to_string().to_uppercase()
 }
@@ -113,7 +116,7 @@ pub(super) fn real_name(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     }
 }
 
-/// The class that Active Directory sorts entries by, as the name that it has there.
+/// Returns `objectCategory` as the DN that the category has in Active Directory.
 pub(super) fn category(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
     let name = |word: &str| {
         let (first, rest) = word.split_at(1);
@@ -122,13 +125,13 @@ pub(super) fn category(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
     Kind::of(&entry.kind).categories().first().map(|word| name(word)).into_iter().collect()
 }
 
-/// Where mail for somebody without a mailbox goes.
+/// Returns the external address of a contact.
 pub(super) fn target(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     let outside = matches!(entry.kind, KindView::Contact(_)) && !entry.mail().is_empty();
     outside.then(|| format!("SMTP:{}", entry.mail())).into_iter().collect()
 }
 
-/// What all entries of the kind have.
+/// Returns the values that are constant for the entry's kind.
 pub(super) fn of_kind(
     entry: &AccountView<'_>,
     texts: impl Fn(Kind) -> &'static [&'static str],
@@ -136,7 +139,7 @@ pub(super) fn of_kind(
     texts(Kind::of(&entry.kind)).iter().map(|text| (*text).to_owned()).collect()
 }
 
-/// Lines of an address are divided by `$` (RFC 4517 §3.3.28).
+/// Returns the postal address with its lines separated by `$` (RFC 4517 §3.3.28).
 pub(super) fn postal_address(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     let escaped = |text: String| text.replace('\\', "\\5C").replace('$', "\\24");
     let lines = |text: String| escaped(text).lines().map(str::trim).collect::<Vec<_>>().join("$");
@@ -148,14 +151,13 @@ pub(super) fn proxy_addresses(entry: &AccountView<'_>, _: &Tree) -> Vec<String> 
     entry.addresses().enumerate().map(|(at, a)| format!("{}:{a}", kind(at))).collect()
 }
 
-/// The class that says what an entry is.
 pub(super) fn structural_class(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
     let classes = Kind::of(&entry.kind).classes().iter();
     let structural = classes.rev().find(|class| !class.starts_with("apple-"));
     structural.map(|class| (*class).to_owned()).into_iter().collect()
 }
 
-/// GeneralizedTime in UTC, whole seconds.
+/// Formats a GeneralizedTime in UTC, in whole seconds.
 pub(crate) fn generalized_time(at: Timestamp) -> String {
     let seconds = i64::try_from(at.seconds()).unwrap_or(0);
     let t = time::OffsetDateTime::from_unix_timestamp(seconds)
@@ -171,7 +173,7 @@ pub(crate) fn generalized_time(at: Timestamp) -> String {
     )
 }
 
-/// The same with a fraction, as Active Directory writes it.
+/// Formats a GeneralizedTime with a fraction, as Active Directory does.
 pub(super) fn when(at: Timestamp) -> Vec<String> {
     vec![generalized_time(at).replace('Z', ".0Z")]
 }

@@ -1,4 +1,4 @@
-//! What the index narrows down must never lose somebody whom the filter matches.
+//! Checks that the index lookup never drops an account that the filter matches.
 
 use ldap3_proto::proto::{LdapDerefAliases, LdapFilter, LdapSubstringFilter};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
@@ -136,7 +136,7 @@ fn request(filter: LdapFilter) -> LdapSearchRequest {
     }
 }
 
-/// The filter as it stands, part by part: all that is made of it beforehand must come to the same.
+/// Evaluates the filter item by item, as the reference that the optimised filter must agree with.
 fn plainly(filter: &LdapFilter, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
     let each = |parts: &[LdapFilter]| -> Vec<Option<bool>> {
         parts.iter().map(|part| plainly(part, entry, tree)).collect()

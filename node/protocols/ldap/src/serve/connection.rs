@@ -1,4 +1,4 @@
-//! One connection from accept to close.
+//! Handles one LDAP connection from accept to close.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -33,14 +33,15 @@ use crate::{
     tree::{Fixed, SCHEMA_DN, Tree},
 };
 
-/// All operational attributes by `+` (RFC 3673), absolute true and false filters (RFC 4526).
+/// The supported features: all operational attributes with `+` (RFC 3673), and absolute true and
+/// false filters (RFC 4526).
 const FEATURES: &[&str] = &["1.3.6.1.4.1.4203.1.5.1", "1.3.6.1.4.1.4203.1.5.3"];
-/// How long a sign-on may take here, directory servers included.
+/// The timeout for verifying a bind, including any queries to external directory servers.
 const BIND: Duration = Duration::from_secs(60);
-/// Pieces of search results that wait to be sent.
+/// The number of result chunks that may wait to be written.
 const WAITING: usize = 8;
 
-/// Why a connection ended; for the debug log.
+/// The reason why a connection closed, for the debug log.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Ended {
     #[error("the client left")]
@@ -63,7 +64,7 @@ pub(super) enum Ended {
     Io(#[from] std::io::Error),
 }
 
-/// What follows when talking is over.
+/// What happens after the request loop returns.
 enum Next {
     StartTls,
     End(Ended),
@@ -78,19 +79,19 @@ impl From<Ended> for Next {
 pub(super) struct Connection {
     context: Arc<Context>,
     peer: SocketAddr,
-    /// Our end.
+    /// The local address of the socket.
     local: Option<IpAddr>,
     stop: CancellationToken,
     session: Session,
     tls: Option<TlsFacts>,
     exchange: Option<Exchange>,
-    /// The right of who is bound to go on.
+    /// Signals when the bound user's session is revoked.
     standing: Option<Standing>,
     pass: Pass,
     searches: HashMap<i32, CancellationToken>,
     output: mpsc::Sender<Output>,
     results: mpsc::Receiver<Output>,
-    /// Entries that go out in front of the next message.
+    /// Encoded entries that are written in front of the next message.
     unsent: BytesMut,
 }
 
@@ -132,7 +133,8 @@ impl Connection {
         let mut buffer = BytesMut::with_capacity(4_096);
         loop {
             match self.talk(&mut stream, &mut buffer).await {
-                // what came with the request before TLS is not from whom TLS proves
+                // Plaintext that was pipelined after the StartTLS request is not protected by TLS
+                // and may have been injected.
                 Next::StartTls if !buffer.is_empty() => {
                     tracing::warn!(
                         target: "security", address = %self.peer.ip(),
@@ -163,7 +165,7 @@ impl Connection {
         Ok(stream)
     }
 
-    /// Tells the client why the connection ends, if it still listens.
+    /// Sends a notice of disconnection, if the client can still receive it.
     async fn farewell(&mut self, stream: &mut Stream, ended: &Ended) {
         let notice = match ended {
             Ended::Codec(error) => notice(Code::ProtocolError, &error.to_string()),
@@ -189,7 +191,8 @@ impl Connection {
         .await;
     }
 
-    /// Until when the client must have said something. `opened`: since when nobody is signed on, if so.
+    /// Returns the deadline for the client's next input. `unbound_since` applies only while the
+    /// connection is not bound.
     fn deadline(&self, since: Instant, partial: bool, opened: Instant) -> Instant {
         let idle = Duration::from_secs(self.context.directory.integer(key::SESSION_IDLE));
         let Patience { message, sign_on, .. } = self.context.patience;
@@ -202,7 +205,7 @@ impl Connection {
         }
     }
 
-    /// Talks until TLS is to begin or the connection ends.
+    /// Handles requests until StartTLS is accepted or the connection ends.
     async fn talk(&mut self, stream: &mut Stream, buffer: &mut BytesMut) -> Next {
         let mut opened = Instant::now();
         let mut since = opened;
@@ -232,11 +235,12 @@ impl Connection {
                             Ok(_) => since = Instant::now(),
                             Err(next) => return next,
                         }
-                        // who signs on anew has as much time for it as at first
+                        // A rebind gets the same timeout as the first bind.
                         if was_bound && self.session.bound().is_none() {
                             opened = Instant::now();
                         }
-                        // time runs from the first byte of a message: one byte now and then does not help
+                        // The message timeout starts at the first byte, so trickling bytes does not
+                        // extend it.
                         if was_empty {
                             since = Instant::now();
                         }
@@ -249,7 +253,7 @@ impl Connection {
         }
     }
 
-    /// Handles what is complete in the buffer; how many requests that were.
+    /// Handles all complete requests in the buffer and returns their number.
     async fn on_bytes(
         &mut self,
         stream: &mut Stream,
@@ -279,7 +283,7 @@ impl Connection {
                 self.searches.remove(&ended.id);
                 let nonce = self.context.directory.environment().random.u128();
                 let actions = self.session.on_search(ended, nonce);
-                // one write for the last entries and the end
+                // The last entries and SearchResultDone go out in one write.
                 self.unsent = bytes;
                 self.perform(stream, actions).await?;
                 self.unsent.clear();
@@ -299,7 +303,7 @@ impl Connection {
         }
     }
 
-    /// Does what the session says, and what comes of that.
+    /// Performs the session's actions, and any actions that result from them.
     async fn perform(&mut self, stream: &mut Stream, actions: Vec<Action>) -> Result<(), Next> {
         let mut open = VecDeque::from(actions);
         while let Some(action) = open.pop_front() {
@@ -380,7 +384,8 @@ impl Connection {
 
     fn signed_on(&mut self, identity: Identity, last: Option<Vec<u8>>) -> BindStep {
         let directory = &self.context.directory;
-        // who has too many of them goes on to count for the address
+        // If the user already has too many connections, this one continues to count against its IP
+        // address.
         let per_user = directory.integer(key::SESSIONS_PER_ADDRESS);
         let _ = self.pass.signed_on(identity.account.id, per_user);
         let address = directory.address_of(&identity.account);
@@ -407,7 +412,7 @@ impl Connection {
         tokio::spawn(task::run(job, root, self.context.clone(), cancel, self.output.clone()));
     }
 
-    /// The root of the tree (RFC 4512 §5.1), as it is for this connection.
+    /// Returns the root DSE (RFC 4512 §5.1) for this connection.
     fn root(&self) -> Fixed {
         let texts = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
         let tls = self.session.is_tls();
@@ -439,7 +444,7 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // searches that nobody waits for any more
+        // Cancel the searches that are still running.
         self.stop.cancel();
     }
 }

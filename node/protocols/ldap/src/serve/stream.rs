@@ -1,4 +1,4 @@
-//! A connection in the clear or under TLS.
+//! A client connection, in plaintext or over TLS.
 
 use std::{
     io,
@@ -13,14 +13,13 @@ use tokio::{
 };
 use tokio_rustls::server::TlsStream;
 
-/// Either of both.
 pub(super) enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
 impl Stream {
-    /// Does the handshake. The caller bounds its time.
+    /// Performs the TLS handshake. The caller applies the timeout.
     pub(super) async fn start_tls(self, tls: &ServerTls) -> io::Result<(Self, TlsFacts)> {
         match self {
             Self::Plain(socket) => {

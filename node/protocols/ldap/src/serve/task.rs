@@ -1,4 +1,5 @@
-//! Searches under way: found on the blocking pool, sent in pieces through a bounded channel.
+//! Runs searches on the blocking thread pool and streams their results in chunks through a bounded
+//! channel.
 
 use std::{
     sync::Arc,
@@ -33,29 +34,29 @@ use crate::{
     tree::{Entry, Fixed, Node, Shown, Tree},
 };
 
-/// Bytes that are gathered before they are sent.
+/// The number of encoded bytes that are buffered before they are sent.
 const CHUNK: usize = 32 * 1024;
-/// Entries that a paged or sorted search may find in all.
+/// The maximum total number of results of a paged search or a virtual list view.
 pub(super) const MAX_FOUND: usize = 500_000;
-/// Items of a filter that are looked at without waiting for a turn,
+/// The maximum number of filter items of a search that runs inline, without a permit.
 const SHORT: usize = 16;
-/// and how long: others wait for this thread.
+/// The time limit of an inline search, which blocks other tasks on its thread.
 const AT_ONCE: Duration = Duration::from_micros(200);
-/// Bytes of photos in the answer to one search.
+/// The maximum total size of the photos in one search response.
 const MAX_PHOTOS: usize = 64 * 1024 * 1024;
 
-/// What a user is told whose search ends for its steps.
+/// The diagnostic message for a search that reaches its cost limit.
 const TOO_MUCH: &str =
     "the search looks at too many values: use a narrower filter, fewer attributes or smaller pages";
 
-/// What comes from a search.
+/// A message from a search task to its connection.
 pub(super) enum Output {
     Bytes(BytesMut),
-    /// The last entries, and the end.
+    /// The last encoded entries, and the result of the search.
     End(BytesMut, Ended),
 }
 
-/// Runs a search and sends what it finds, then its end.
+/// Runs a search and sends its entries, followed by its result.
 pub(super) async fn run(
     job: Job,
     root: Fixed,
@@ -75,7 +76,7 @@ pub(super) async fn run(
     let _ = out.send(Output::End(bytes, ended)).await;
 }
 
-/// What becomes of a paged search whose rest has no room.
+/// Returns the failure for a paged search whose remaining results do not fit in the pool.
 fn busy(full: Full) -> Failure {
     let text = match full {
         Full::Share => "too many paged searches of this user are open",
@@ -88,7 +89,7 @@ fn refused(Refusal(code, text): Refusal) -> Failure {
     (code, text.to_owned())
 }
 
-/// Counts a search of somebody who is signed on.
+/// Charges one search to the bound user's rate limit.
 pub(super) fn count_search(context: &Context, account: Option<AccountId>) -> Result<(), Failure> {
     let Some(account) = account else { return Ok(()) };
     let allowance = Allowance::of(&context.directory);
@@ -106,7 +107,8 @@ fn exhausted(context: &Context, account: AccountId, spent: Spent) -> Failure {
     (Code::AdminLimitExceeded, spent.text)
 }
 
-/// A turn, paid for when it is over: also by those who do not wait for the end.
+/// A search permit that charges the cost incurred when it is dropped, even if the search was
+/// abandoned.
 struct Paid {
     context: Arc<Context>,
     account: Option<AccountId>,
@@ -116,7 +118,7 @@ struct Paid {
 }
 
 impl Paid {
-    /// Charges steps; an error if the user has none left.
+    /// Charges cost to the user. Returns an error if the user's allowance is used up.
     fn charge(&self, steps: u64) -> Result<(), Failure> {
         let Some(account) = self.account else { return Ok(()) };
         let allowance = Allowance::of(&self.context.directory);
@@ -127,7 +129,7 @@ impl Paid {
 
 impl Drop for Paid {
     fn drop(&mut self) {
-        // if these were the last ones, the next search is told
+        // If this uses up the allowance, the next search reports the error.
         let _ = self.charge(self.steps.taken().saturating_sub(self.before));
     }
 }
@@ -138,13 +140,13 @@ struct Work {
     cancel: CancellationToken,
     tree: Tree,
     deadline: Instant,
-    /// Most entries that are sent.
+    /// The maximum number of entries to send.
     limit: usize,
 }
 
 type Failure = (Code, String);
 
-/// What is to be sent, and how the search ends then.
+/// The entries to send, and the result that follows them.
 struct Outcome {
     entries: Vec<Entry>,
     ended: Ended,
@@ -189,13 +191,14 @@ impl Work {
         Ok((bytes, ended))
     }
 
-    /// Lets the search see the contacts of who asks, if its base has them.
+    /// Loads the bound user's personal contacts if the search base includes them.
     async fn add_contacts(&mut self) -> Result<(), Failure> {
         let (Some(personal), Some(account)) = (&self.context.personal, self.job.account) else {
             return Ok(());
         };
         let Some(base) = Dn::parse(&self.job.request.base) else { return Ok(()) };
-        // a list to scroll in at the empty base is one for all users, so it must have nobody's contacts
+        // A virtual list view at the empty base is shared by all users, so it must not contain
+        // personal contacts.
         let is_wide = base.0.is_empty()
             && self.job.controls.view.is_none()
             && matches!(self.job.request.scope, Scope::Subtree | Scope::Children);
@@ -219,7 +222,7 @@ impl Work {
         Ended::with(self.job.id, code, text)
     }
 
-    /// Waits for a turn, and whether the user may still have one then.
+    /// Waits for a search permit, then checks that the user is still within the rate limit.
     async fn turn(&self) -> Result<Paid, Failure> {
         let late = |_| (Code::TimeLimitExceeded, String::new());
         let turn = self.context.turns.take(self.job.account);
@@ -232,7 +235,7 @@ impl Work {
         Ok(paid)
     }
 
-    /// A search without a list view: all of it, or its first page.
+    /// Runs a search without VLV and returns all its results, or the first page.
     async fn whole(&self, root: Fixed) -> Result<Outcome, Failure> {
         if let Some(found) = self.at_once(&root)? {
             return self.first_page(found, None);
@@ -269,7 +272,8 @@ impl Work {
                 let lists = &self.context.lists;
                 let place = lists.make_room(rest.len(), self.job.account, Instant::now());
                 let entries = Held::new(rest, place.map_err(busy)?);
-                // how many the client wants in all is a matter of the last page
+                // The client's size limit applies to the whole search, so it is reported with the
+                // last page.
                 let of_last = ended.code == Code::SizeLimitExceeded;
                 let last = if of_last { Code::SizeLimitExceeded } else { Code::Success };
                 ended.code = if of_last { Code::Success } else { ended.code };
@@ -279,7 +283,7 @@ impl Work {
         Ok(Outcome { entries, ended })
     }
 
-    /// The next page of an earlier search.
+    /// Returns the next page of an earlier search.
     fn next_page(&self, rest: &Rest) -> Result<Outcome, Failure> {
         let page = self.job.page().unwrap_or(self.limit).min(self.limit);
         let to = rest.from.saturating_add(page).min(rest.entries.len());
@@ -291,7 +295,8 @@ impl Work {
         Ok(Outcome { entries, ended })
     }
 
-    /// A part of a sorted list. The list is kept: clients that scroll ask for one part after the other.
+    /// Returns a window of a sorted list. The list is cached, because a scrolling client requests
+    /// one window after another.
     async fn view(&self, root: Fixed, view: &View) -> Result<Outcome, Failure> {
         let refused = |error: NoView| {
             let ended = Ended::with(self.job.id, Code::VirtualListViewError, error.text());
@@ -354,7 +359,7 @@ impl Work {
         Ok(Outcome { entries, ended })
     }
 
-    /// Keeps to what the user may still have.
+    /// Truncates the results to the user's remaining entry allowance.
     fn ration(&self, outcome: &mut Outcome) {
         let Some(account) = self.job.account else { return };
         let allowance = Allowance::of(&self.context.directory);
@@ -368,13 +373,13 @@ impl Work {
         }
     }
 
-    /// The language that names are sorted by where the client asks for none.
+    /// Returns the sort language for requests that specify none.
     fn language(&self) -> String {
         self.context.directory.text(key::LDAP_SORT_LANGUAGE)
     }
 
-    /// How many entries the search may find: a paged one has more than one answer for them, and of a list all are
-    /// counted.
+    /// Returns the maximum number of results. It is higher for a paged search, which spans several
+    /// responses, and for VLV, which counts all entries.
     fn findable(&self) -> usize {
         let in_parts = self.job.page().is_some() || self.job.controls.view.is_some();
         match usize::try_from(self.job.request.sizelimit) {
@@ -384,7 +389,8 @@ impl Work {
         }
     }
 
-    /// A search that takes less time than it would wait for another thread. `None`: it takes longer.
+    /// Runs a search inline if that is faster than handing it to another thread. Returns `None` if
+    /// the search is too expensive.
     fn at_once(&self, root: &Fixed) -> Result<Option<Found>, Failure> {
         if items(&self.job.request.filter) > SHORT || !self.job.controls.sort.is_empty() {
             return Ok(None);
@@ -426,7 +432,8 @@ impl Work {
         }
     }
 
-    /// Sends entries, but the last ones, which it returns; and why these are not all.
+    /// Encodes and sends the entries. Returns the failure that cut the output short, if any, and
+    /// the last chunk, which is still unsent.
     async fn send(
         &self,
         entries: Vec<Entry>,
@@ -467,7 +474,8 @@ impl Work {
         Ok((None, bytes))
     }
 
-    /// The entry as it is sent. That of a large group is made on another thread: it takes a while.
+    /// Builds the SearchResultEntry. A large group is rendered on the blocking pool, because that
+    /// is slow.
     async fn render(
         &self,
         selection: &Arc<Selection>,
@@ -488,7 +496,8 @@ impl Work {
         rendered.await.map_err(|_| (Code::Other, "the search failed".to_owned()))
     }
 
-    /// The entry as it is now: since it was found it may have been hidden or removed.
+    /// Returns the current version of an entry, or `None` if it has been hidden or removed since
+    /// the search.
     fn present(&self, entry: &Entry) -> Option<Entry> {
         let Entry::Person(person) = entry else { return Some(entry.clone()) };
         if is_personal(person.id()) {
@@ -499,7 +508,7 @@ impl Work {
     }
 }
 
-/// Compares one value (RFC 4511 §4.10).
+/// Performs the Compare operation (RFC 4511 §4.10).
 pub(super) fn compare(
     tree: &Tree,
     request: &ldap3_proto::proto::LdapCompareRequest,

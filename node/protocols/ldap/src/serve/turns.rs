@@ -1,4 +1,4 @@
-//! Whose search looks at entries now: each keeps a processor busy.
+//! Limits the number of concurrent searches, each of which occupies a CPU.
 
 use std::{
     collections::HashMap,
@@ -9,18 +9,18 @@ use parking_lot::Mutex;
 use posthouse_directory::AccountId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Searches of one user that look at entries at the same time, over all connections.
+/// The maximum number of concurrent searches of one user, across all connections.
 const OF_ONE: usize = 2;
-/// Users that are known at a time before those without a search are forgotten.
+/// The number of tracked users at which those without a running search are removed.
 const TIDY: usize = 1_000;
 
-/// Turns of all users of this node.
+/// The global and per-user semaphores of this node.
 pub(super) struct Turns {
     all: Arc<Semaphore>,
     of: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
 }
 
-/// The right to search until it is dropped.
+/// The permission to run a search, which is released on drop.
 #[derive(Debug)]
 pub(super) struct Turn {
     _own: Option<OwnedSemaphorePermit>,
@@ -28,20 +28,21 @@ pub(super) struct Turn {
 }
 
 impl Turns {
-    /// So many at the same time, but more than one user can have.
+    /// Allows `global` concurrent searches, but always more than one user can run.
     pub(super) fn new(all: usize) -> Self {
         let all = Arc::new(Semaphore::new(all.max(OF_ONE + 1)));
         Self { all, of: Mutex::default() }
     }
 
-    /// Waits for a turn: first among the user's own searches, so that these keep nobody else waiting.
+    /// Waits for a permit. The per-user permit is acquired first, so that one user's queued
+    /// searches do not delay other users.
     pub(super) async fn take(&self, account: Option<AccountId>) -> Turn {
         let own = match account {
             Some(account) => self.own(account).acquire_owned().await.ok(),
             None => None,
         };
         loop {
-            // never closed
+            // The semaphore is never closed.
             if let Ok(all) = self.all.clone().acquire_owned().await {
                 return Turn { _own: own, _all: all };
             }
@@ -70,7 +71,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether there is a turn without waiting.
+    /// Returns a permit if one is available without waiting.
     async fn at_once(turns: &Turns, account: AccountId) -> Option<Turn> {
         let mut taken = pin!(turns.take(Some(account)));
         tokio::select! {

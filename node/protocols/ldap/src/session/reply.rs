@@ -1,4 +1,4 @@
-//! Responses, each named once (RFC 4511 §4.1.9).
+//! Builds LDAP responses (RFC 4511 §4.1.9).
 
 use ldap3_proto::{
     control::LdapControl,
@@ -10,10 +10,10 @@ use ldap3_proto::{
 use super::Action;
 use crate::codec::Operation;
 
-/// Notice of disconnection (RFC 4511 §4.4.1).
+/// The OID of the notice of disconnection (RFC 4511 §4.4.1).
 const DISCONNECTION: &str = "1.3.6.1.4.1.1466.20036";
 
-/// Answers one request.
+/// Builds the response to one request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Answer {
     id: i32,
@@ -24,7 +24,7 @@ fn result(code: Code, message: &str) -> LdapResult {
     LdapResult { code, matcheddn: String::new(), message: message.to_owned(), referral: Vec::new() }
 }
 
-/// Tells the peer why the connection ends.
+/// Builds the notice of disconnection, which tells the client why the connection is closing.
 pub(crate) fn notice(code: Code, message: &str) -> LdapMsg {
     let name = Some(DISCONNECTION.to_owned());
     let response = LdapExtendedResponse { res: result(code, message), name, value: None };
@@ -44,7 +44,8 @@ impl Answer {
         vec![Action::Send(Box::new(LdapMsg::new_with_ctrls(self.id, op, controls)))]
     }
 
-    /// A result without more, in the response that belongs to the request. Requests without a response get none.
+    /// Sends a plain result in the response type that matches the request. Abandon and Unbind have
+    /// no response.
     pub(crate) fn refuse(self, code: Code, message: &str) -> Vec<Action> {
         let result = result(code, message);
         let op = match self.operation {

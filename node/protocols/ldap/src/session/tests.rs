@@ -73,7 +73,7 @@ fn ended(id: i32, rest: usize) -> Ended {
     Ended { rest, ..Ended::with(id, Code::Success, "") }
 }
 
-/// Result code of the last response, or what is to be done, as a word.
+/// Describes the last action: the result code of a response, or a label for any other action.
 fn outcome(actions: &[Action]) -> String {
     match actions.last() {
         None => "nothing".into(),
@@ -257,7 +257,7 @@ fn unknown_critical_controls_are_refused_and_others_passed_over() {
         ("1.2.3.4", true, None, "UnavailableCriticalExtension"),
         ("1.2.3.4", false, garbage(), "search"),
         (MANAGE_DSA_IT, true, None, "search"),
-        // no referrals, and options of Active Directory
+        // These are Active Directory's domain scope and search options controls.
         ("1.2.840.113556.1.4.1339", true, None, "search"),
         ("1.2.840.113556.1.4.1340", true, Some(ber::write(0x30, b"\x02\x01\x01")), "search"),
         (PAGED, true, garbage(), "ProtocolError"),

@@ -1,4 +1,4 @@
-//! What a hostile search costs, in steps: seconds would say more about the machine.
+//! Measures hostile searches in cost units, because elapsed time would depend on the machine.
 
 use ldap3_proto::proto::{
     LdapDerefAliases, LdapFilter, LdapResultCode as Code, LdapSearchRequest, LdapSearchScope,
@@ -35,7 +35,7 @@ fn account(domain: DomainId, name: &str, kind: Kind) -> Change {
     }))
 }
 
-/// Many users, and a group that all of them are in.
+/// Creates many users and one group that contains them all.
 async fn crowd(folder: &std::path::Path) -> (Node, Directory) {
     let options = NodeOptions::alone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
@@ -119,7 +119,8 @@ async fn each_value_is_looked_at_once_however_many_are_asked_for() {
     }
 }
 
-/// Items that each make all names of a group's members: 10 million, if nobody stopped it.
+/// Each filter item builds the names of all group members, which would total 10 million without the
+/// limit.
 #[tokio::test]
 async fn a_search_ends_with_its_last_step() {
     const LIMIT: u64 = 50_000;
@@ -127,7 +128,8 @@ async fn a_search_ends_with_its_last_step() {
     let (_node, directory) = crowd(folder.path()).await;
     let costly = |count| (0..count).map(|n| part_of("memberUid", format!("x{n}"))).collect();
     let none_of = |costly| LdapFilter::Not(Box::new(LdapFilter::Or(costly)));
-    // of what was not looked at to the end nothing is found: here but the unit of the groups, which has no members
+    // An entry that was not fully evaluated is not returned. In the last case only `ou=groups`,
+    // which has no members, is found.
     for (what, filter, want) in [
         ("few", LdapFilter::Or(costly(5)), (Code::Success, 0)),
         ("many", LdapFilter::Or(costly(1_000)), (Code::AdminLimitExceeded, 0)),
@@ -143,7 +145,7 @@ async fn a_search_ends_with_its_last_step() {
     }
 }
 
-/// Devices send them with every search.
+/// Devices include these filter items in every search.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_the_same_for_all_users_costs_nothing_for_each() {
     let folder = tempfile::tempdir().unwrap();

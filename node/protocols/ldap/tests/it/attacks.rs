@@ -1,4 +1,4 @@
-//! Hostile and broken peers on real sockets: A3, A19, A20, A21, A50.
+//! Tests hostile and broken clients on real sockets: A3, A19, A20, A21, A50.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -16,10 +16,10 @@ use crate::support::{Book, PASSWORD, element, integer, signed_on};
 const START_TLS: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";
 const ROOT: &[u8] = b"\x30\x25\x02\x01\x02\x63\x20\x04\x00\x0a\x01\x00\x0a\x01\x00\x02\x01\x00\x02\x01\x00\x01\x01\x00\
     \x87\x0bobjectClass\x30\x00";
-/// Name of the notice of disconnection.
 const NOTICE: &[u8] = b"1.3.6.1.4.1.1466.20036";
 
-/// Sends bytes and reads until the other side closes or is silent for a second.
+/// Sends bytes and reads until the server closes the connection or one second has passed. Returns
+/// the response and whether the connection was closed.
 async fn send(address: SocketAddr, bytes: &[u8]) -> (Vec<u8>, bool) {
     let mut socket = TcpStream::connect(address).await.unwrap();
     let _ = socket.write_all(bytes).await;
@@ -56,14 +56,15 @@ async fn hostile_bytes_end_in_a_notice_and_harm_nobody_else() {
     ] {
         let (answer, closed) = send(book.plain, &bytes).await;
         assert!(closed, "{what}");
-        // an unbind is no error: the connection just ends
+        // An unbind is not an error, so the connection closes without a notice.
         assert_eq!(holds(&answer, NOTICE), !what.contains("unbind"), "{what}: {answer:?}");
     }
     let (answer, closed) = send(book.plain, ROOT).await;
     assert!(!closed && holds(&answer, b"supportedLDAPVersion"), "others are served: {answer:?}");
 }
 
-/// A search whose filter is an "and" of a million presences: 4 MB, of which the first bytes are enough.
+/// Returns the start of a 4 MB search whose filter is an AND of a million presence tests. The first
+/// bytes are enough for the server to reject it.
 fn million() -> Vec<u8> {
     let items = element(0x87, b"cn").repeat(200);
     let filter = element(0xA0, &items);
@@ -77,7 +78,7 @@ fn controls(count: usize) -> Vec<u8> {
     element(0x30, &parts.concat())
 }
 
-/// Connections that are opened only to be left at once.
+/// Opens many connections that unbind immediately.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_of_unbinds_leaves_nothing_behind() {
     let book = Book::open().await;
@@ -107,7 +108,7 @@ async fn a_flood_of_unbinds_leaves_nothing_behind() {
     assert!(holds(&send(book.plain, ROOT).await.0, b"supportedLDAPVersion"));
 }
 
-/// A page's cookie is of no use on another connection, of the same user or not.
+/// A paging cookie is invalid on any other connection, even one of the same user.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cookie_of_another_session_is_refused() {
     let book = Book::open().await;
@@ -143,7 +144,7 @@ async fn nothing_sent_together_with_starttls_counts() {
     let (answer, closed) = send(book.plain, &[START_TLS, ROOT].concat()).await;
     assert!(closed);
     assert!(!holds(&answer, b"supportedLDAPVersion"), "{answer:?}");
-    // alone it is answered, and then only a handshake is
+    // A lone StartTLS request succeeds, and afterwards only a TLS handshake is accepted.
     let mut socket = TcpStream::connect(book.plain).await.unwrap();
     socket.write_all(START_TLS).await.unwrap();
     let mut answer = [0; 64];
@@ -155,7 +156,8 @@ async fn nothing_sent_together_with_starttls_counts() {
     assert!(!holds(&rest, b"supportedLDAPVersion"), "{rest:?}");
 }
 
-/// One byte now and then, nothing at all, a handshake that never ends, results that nobody reads.
+/// Covers a client that trickles bytes, one that sends nothing and one that never completes the
+/// handshake.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_clients_are_cut_off() {
     let short = Duration::from_millis(400);
@@ -222,7 +224,7 @@ async fn who_does_not_read_is_cut_off() {
         .streaming_search("", ldap3::Scope::Subtree, "(cn=large)", vec!["jpegPhoto"])
         .await
         .unwrap();
-    // the driver reads no more: 30 MB do not fit between the two
+    // The driver stops reading, and 30 MB do not fit in the socket buffers.
     driving.abort();
     let _ = driving.await;
     let start = Instant::now();
@@ -283,7 +285,7 @@ async fn who_is_disabled_is_cut_off_at_the_next_request() {
     assert!(found.is_err() || found.is_ok_and(|found| found.0.is_empty()));
 }
 
-/// One user who asks for all that a large group costs, again and again.
+/// One user repeatedly requests the expensive attributes of large groups.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_search_that_costs_too_much_is_ended_and_says_so() {
     let book = Book::with(|context| context.with_steps(10_000)).await;

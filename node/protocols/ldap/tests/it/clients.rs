@@ -1,4 +1,5 @@
-//! What mail clients, Macs and printers send, written down from public descriptions of them, and what they must get.
+//! Replays the searches of mail clients, Macs and printers, taken from their public documentation,
+//! and checks the results.
 
 use ldap3::{Scope, SearchEntry};
 use posthouse_directory::{Kind, Person, User};
@@ -52,7 +53,7 @@ async fn each_client_finds_and_shows_what_it_asks_for() {
     }
 }
 
-/// Clients read the root and the schema before anything else.
+/// Clients read the root DSE and the subschema first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn root_and_schema_tell_clients_what_there_is() {
     let book = book().await;
@@ -83,7 +84,7 @@ async fn root_and_schema_tell_clients_what_there_is() {
     let schema = SearchEntry::construct(found.into_iter().next().unwrap());
     let types = schema.attrs["attributeTypes"].join("\n");
     let classes = schema.attrs["objectClasses"].join("\n");
-    // whatever a class names is described
+    // Every attribute that a class refers to must be defined.
     for class in &schema.attrs["objectClasses"] {
         let words = class.split_whitespace().map(|word| word.trim_matches(['(', ')']));
         for word in words.skip_while(|word| !matches!(*word, "MUST" | "MAY")) {
@@ -103,7 +104,7 @@ async fn root_and_schema_tell_clients_what_there_is() {
     assert!(classes.contains("'inetOrgPerson'") && classes.contains("'apple-group'"));
 }
 
-/// Names that mail clients were set to before.
+/// Mail clients may still be configured with these search bases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_base_names_still_find_people() {
     let book = book().await;
@@ -114,12 +115,12 @@ async fn old_base_names_still_find_people() {
         ("fn=public,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
         ("fn=Contacts, fn=public, fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
         ("fn=public,fn=ContactRoot", Scope::Base, "(objectClass=*)", 1, 0),
-        // nobody has contacts of his own yet
+        // No user has personal contacts in this test.
         ("fn=personal,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
         ("cn=anna@example.test,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
         ("cn=anna,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
         ("fn=Contacts,cn=anna@example.test,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 0),
-        // what belongs to others, or to nobody
+        // These bases belong to other users or do not exist.
         ("cn=bob@example.test,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
         ("cn=nobody,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
         ("fn=Secret,fn=public,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
@@ -133,7 +134,8 @@ async fn old_base_names_still_find_people() {
     }
 }
 
-/// Attack A21: what a password lets see is what the guide says, and without one nothing.
+/// Attack A21: an authenticated user sees only what the guide documents, and an unauthenticated
+/// client sees nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn secrets_are_in_no_answer_whatever_is_asked() {
     let book = book().await;

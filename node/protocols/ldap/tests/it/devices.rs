@@ -1,11 +1,12 @@
-//! What devices and programs ask that are set up for Active Directory, and whom they must find.
+//! Tests the searches of devices and clients that are configured for Active Directory.
 
 use ldap3::{Scope, SearchEntry};
 use posthouse_directory::{GroupInfo, Kind, ResourceInfo, ResourceKind, Rights};
 
 use crate::support::{Book, PASSWORD, account, profiles::BASE, signed_on};
 
-/// People, and one of each other kind: a list in a list, a group that gives rights, a room, a thing.
+/// Starts a server with the usual accounts, a nested distribution group, a security group, a room
+/// and an equipment resource.
 async fn book() -> Book {
     let book = Book::open().await;
     let team = book.directory.named(book.domain, "team")[0].id();
@@ -20,7 +21,8 @@ async fn book() -> Book {
     book
 }
 
-/// Names in the order of the alphabet: `a@other` is Anna of the other domain, `pat` the contact.
+/// Returns the matching names in alphabetical order, and the result code. `a@other` is Anna in the
+/// other domain, and `pat` is the contact.
 async fn found(ldap: &mut ldap3::Ldap, base: &str, filter: &str) -> (String, u32) {
     let found = ldap.search(base, Scope::Subtree, filter, vec!["1.1"]).await.unwrap();
     let name = |dn: String| match dn.split([',', '=']).nth(1).unwrap() {
@@ -211,7 +213,7 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
         ("none of the bits", "(userAccountControl:1.2.840.113556.1.4.804:=65538)", ""),
         ("bits of what has none", "(cn:1.2.840.113556.1.4.803:=2)", ""),
         ("bits that are none", "(!(userAccountControl:1.2.840.113556.1.4.803:=x))", ""),
-        // what nobody knows is neither true nor false
+        // An unknown attribute or an invalid value evaluates to undefined.
         ("a mistake", "(!(sAMAcountName=anna))", ""),
         ("a mistake", "(!(memberOf=team))", ""),
     ] {
@@ -230,7 +232,7 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
     );
 }
 
-/// As Exchange writes it.
+/// The filter as Exchange writes it.
 const GLOBAL_LIST: &str = "(&(mailnickname=*)(|\
     (&(objectCategory=person)(objectClass=user)(!(homeMDB=*))(!(msExchHomeServerName=*)))\
     (&(objectCategory=person)(objectClass=user)(|(homeMDB=*)(msExchHomeServerName=*)))\
@@ -320,7 +322,7 @@ async fn ids_and_numbers_are_given_as_active_directory_has_them() {
         (format!("(objectGUID={id})"), "anna"),
         (format!("(entryUUID={id})"), "anna"),
         ("(objectGUID=\\ff\\fe)".to_owned(), ""),
-        // as devices write it that know no UTF-8
+        // Devices without UTF-8 support send Latin-1.
         ("(sn=m\\fcll*)".to_owned(), "anna"),
         ("(cn=ANNA M\\dcLLER)".to_owned(), "anna"),
     ] {
@@ -341,7 +343,8 @@ async fn pages_without_a_size_and_fewer_entries_than_there_are() {
         (found.0.len(), found.1.rc, raw.parse::<PagedResults>().cookie)
     };
     assert_eq!(page(0, Vec::new(), 0).await, (5, 0, Vec::new()), "one page of all");
-    // three of them in pages of two: the first page is no error, the last one says that there are more
+    // With a size limit of three and pages of two, the first page succeeds and the last one reports
+    // sizeLimitExceeded.
     let (count, code, cookie) = page(2, Vec::new(), 3).await;
     assert_eq!((count, code, cookie.is_empty()), (2, 0, false));
     assert_eq!(page(2, cookie, 3).await, (1, 4, Vec::new()));

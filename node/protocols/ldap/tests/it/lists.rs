@@ -1,4 +1,5 @@
-//! Sorting, list views, matched values, ranges and limits as a client sees them.
+//! Tests sorting, virtual list views, matched values, ranged retrieval and limits from a client's
+//! side.
 
 use ldap3::{Ldap, ResultEntry, Scope, SearchEntry, controls::RawControl};
 use posthouse_directory::{Kind, Person, ResourceInfo, ResourceKind, User, key};
@@ -17,7 +18,7 @@ fn control(oid: &str, value: Vec<u8>) -> RawControl {
     RawControl { ctype: oid.into(), crit: true, val: Some(value) }
 }
 
-/// Sorts by one attribute, perhaps by a rule, perhaps backwards.
+/// Builds a sort control for one attribute. An empty `rule` omits the ordering rule.
 fn sort(attribute: &str, rule: &str, reverse: bool) -> RawControl {
     let mut key = element(0x04, attribute.as_bytes());
     if !rule.is_empty() {
@@ -37,7 +38,7 @@ fn offset(offset: u8, count: u8) -> Vec<u8> {
     element(0xA0, &[integer(offset), integer(count)].concat())
 }
 
-/// Display names, the result code, and the value of the control of that OID in the result.
+/// Returns the display names, the result code and the value of the response control with this OID.
 async fn search(
     ldap: &mut Ldap,
     filter: &str,
@@ -82,7 +83,8 @@ async fn names_are_sorted_by_language() {
         let (names, code, _) = search(&mut ldap, "(title=listed)", vec![key.clone()], "").await;
         assert_eq!((names.join(" "), code), (want.to_owned(), 0), "{setting} {key:?}");
     }
-    // what cannot be sorted by is refused if the client insists, and else passed over, and said
+    // An unusable sort key fails the search if the control is critical. Otherwise the results are
+    // unsorted, and the response control reports why.
     for (attribute, rule, code) in
         [("shoeSize", "", 16), ("cn", "1.2.3.4", 18), ("mobile", "sv", 18), ("member", "", 18)]
     {
@@ -97,7 +99,7 @@ async fn names_are_sorted_by_language() {
     }
 }
 
-/// How Outlook scrolls in an address book, and jumps to what is typed.
+/// Outlook uses VLV to scroll through an address book and to jump to typed text.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_list_is_scrolled_and_jumped_in() {
     let book = Book::open().await;
@@ -120,7 +122,7 @@ async fn a_list_is_scrolled_and_jumped_in() {
         let result = element(0x30, &[integer(place), integer(8), element(0x0A, &[0])].concat());
         assert_eq!(found, (names.split(' ').map(str::to_owned).collect(), 0, result), "{what}");
     }
-    // backwards the first that is not before "e" is Emil too, but from the other side
+    // In reverse order, the first entry at or after "e" is Dora.
     let controls = vec![sort("cn", "", true), view(0, 1, value("e"))];
     let (names, ..) = search(&mut ldap, "(title=listed)", controls, "").await;
     assert_eq!(names.join(" "), "Dora Cäsar");
@@ -133,7 +135,7 @@ async fn a_list_is_scrolled_and_jumped_in() {
         let (names, code, value) = search(&mut ldap, "(cn=*)", controls, VIEW_RESULT).await;
         assert_eq!((names.len(), code, value.last()), (0, 76, Some(&result)), "{what}");
     }
-    // somebody comes and somebody goes: the list that was kept is not shown any more
+    // A directory change invalidates the cached list.
     add(&book, &["Anton"]).await;
     let controls = vec![sort("cn", "", false), view(0, 1, offset(1, 0))];
     let (names, ..) = search(&mut ldap, "(title=listed)", controls, "").await;
@@ -152,7 +154,8 @@ async fn lists_give_way_to_pages_and_one_user_leaves_room_for_others() {
     let mut carl = signed_on_as(&book, "carl").await;
     let controls = vec![sort("cn", "", false), view(0, 1, offset(1, 0))];
     assert_eq!(search(&mut anna, "(title=listed)", controls, "").await.1, 0);
-    // a rest of 4, which is nearly the share of one user; beside the list there is no room for it
+    // Four entries remain after the first page, which is nearly one user's share. They fit only if
+    // the cached list is evicted.
     let cookie = element(0x04, b"");
     let page = control(PAGED, element(0x30, &[integer(34), cookie].concat()));
     for (who, ldap, want) in

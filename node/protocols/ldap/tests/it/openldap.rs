@@ -1,4 +1,4 @@
-//! The command line clients of OpenLDAP (Debian: ldap-utils).
+//! Tests with the OpenLDAP command-line clients (Debian package `ldap-utils`).
 
 use std::process::Output;
 
@@ -24,7 +24,7 @@ async fn ldapsearch(book: &Book, url: &str, arguments: &[&str]) -> Output {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ldapsearch_finds_a_colleague_by_every_way_to_sign_on() {
     let book = Book::open().await;
-    // by address: libldap takes `localhost` for the name of the machine
+    // Connect by IP address, because libldap replaces `localhost` with the machine's host name.
     let ldap = format!("ldap://127.0.0.1:{}", book.plain.port());
     let ldaps = format!("ldaps://127.0.0.1:{}", book.tls.port());
     let simple = ["-x", "-D", "anna@example.test", "-w", PASSWORD];

@@ -1,4 +1,4 @@
-//! Searches as a client sees them, over TLS, with another implementation of LDAP on the other side.
+//! Tests searches over TLS with an independent LDAP client implementation.
 
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, ResultEntry, Scope, SearchEntry};
 
@@ -69,7 +69,7 @@ async fn filters_find_whom_they_should() {
         ("(givenName<=b)", "uid=anna uid=anna@other.test"),
         ("(cn~=mul ann)", "uid=anna"),
         ("(cn~=mül ann)", "uid=anna"),
-        // as Active Directory has it: accents do not matter, other spellings do
+        // As in Active Directory, accents are ignored but alternative spellings do not match.
         ("(cn=anna muller)", "uid=anna"),
         ("(sn=MULL*)", "uid=anna"),
         ("(cn=*uller)", "uid=anna"),
@@ -87,7 +87,7 @@ async fn filters_find_whom_they_should() {
         ("(memberOf=cn=team,ou=groups,dc=example,dc=test)", "uid=anna uid=bob pat"),
         ("(modifyTimestamp>=20000101000000Z)", "uid=anna uid=anna@other.test uid=bob cn=team pat"),
         ("(modifyTimestamp<=20000101000000Z)", ""),
-        // combinations and the third truth value
+        // These cases cover boolean combinations and the undefined result.
         ("(&(givenName=anna)(mail=*other*))", "uid=anna@other.test"),
         ("(|(givenName=bob)(cn=the team))", "uid=bob cn=team"),
         ("(&(objectClass=person)(!(givenName=anna)))", "uid=bob pat"),
@@ -99,7 +99,7 @@ async fn filters_find_whom_they_should() {
         ("(cn;lang-de=anna*)", ""),
         ("(&)", all),
         ("(|)", ""),
-        // extensible matching
+        // These cases cover extensible matching.
         ("(cn:caseIgnoreMatch:=ANNA müller)", "uid=anna"),
         ("(cn:caseExactMatch:=ANNA müller)", ""),
         ("(cn:2.5.13.5:=Anna Müller)", "uid=anna"),
@@ -107,7 +107,8 @@ async fn filters_find_whom_they_should() {
         ("(:caseIgnoreMatch:=quality)", "uid=anna"),
         ("(:noSuchRule:=quality)", ""),
         ("(ou:dn:=people)", "ou=people uid=anna uid=anna@other.test uid=bob pat"),
-        // hidden and disabled people, remarks, passwords, and characters with a meaning
+        // These cases cover hidden and disabled accounts, descriptions, passwords and special
+        // characters.
         ("(cn=hidden person)", ""),
         ("(cn=gone person)", ""),
         ("(description=*)", ""),
@@ -273,7 +274,7 @@ async fn strangers_see_the_root_and_nothing_else() {
         let (found, code) = names(&mut ldap, base, scope, "(objectClass=*)").await;
         assert_eq!((found.len(), code), (0, 50), "{base}");
     }
-    // by way of the root, too, somebody is like nobody
+    // Filters on the root DSE must not distinguish existing users from unknown ones.
     for filter in [
         "(memberUid=anna@example.test)",
         "(!(memberUid=anna@example.test))",

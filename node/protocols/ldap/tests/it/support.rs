@@ -1,4 +1,4 @@
-//! An address book on a node of its own, with people in it.
+//! A test fixture that runs the LDAP server on a single node with sample accounts.
 #![allow(dead_code, clippy::unwrap_used)]
 
 pub(crate) mod profiles;
@@ -52,7 +52,7 @@ pub(crate) fn account(domain: DomainId, name: &str, shown: &str, kind: Kind) -> 
     }
 }
 
-/// A certificate authority and TLS for this machine.
+/// Creates a CA and a TLS configuration for localhost.
 fn certificates() -> (String, ServerTls) {
     let mut params = rcgen::CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -68,7 +68,7 @@ fn certificates() -> (String, ServerTls) {
     (ca, tls)
 }
 
-/// An element of BER of less than 64 KiB.
+/// Encodes a BER element of less than 64 KiB.
 pub(crate) fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = u16::try_from(content.len()).unwrap().to_be_bytes();
     match content.len() {
@@ -81,12 +81,12 @@ pub(crate) fn integer(value: u8) -> Vec<u8> {
     element(0x02, &[value])
 }
 
-/// A client of another implementation, over TLS, signed on as Anna.
+/// Connects an independent LDAP client over TLS and binds as Anna.
 pub(crate) async fn signed_on(book: &Book) -> ldap3::Ldap {
     signed_on_as(book, "anna").await
 }
 
-/// The same as somebody else.
+/// Connects over TLS and binds as the named user.
 pub(crate) async fn signed_on_as(book: &Book, name: &str) -> ldap3::Ldap {
     let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
     let url = format!("ldaps://localhost:{}", book.tls.port());

@@ -1,47 +1,36 @@
-//! Commands (RFC 1939, 2449 §5, 2595 §4, 5034 §4, 6856 §2).
+//! The command parser (RFC 1939, 2449 §5, 2595 §4, 5034 §4, 6856 §2).
 
-/// One command. No Debug: it may hold a password.
+/// A client command. It does not implement `Debug`, because it may contain a password.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Command {
-    /// CAPA
     Capa,
-    /// STLS
     Stls,
-    /// USER
     User(String),
-    /// PASS; the password may have spaces.
+    /// The password may contain spaces.
     Pass(String),
-    /// AUTH; without a mechanism: which there are.
+    /// Without a mechanism, AUTH lists the available mechanisms.
     Auth {
-        /// As sent.
         mechanism: Option<String>,
-        /// In base64; `=` is empty.
+        /// The initial response in base64. `=` denotes an empty one.
         initial: Option<Vec<u8>>,
     },
-    /// UTF8
     Utf8,
-    /// STAT
     Stat,
-    /// LIST, of one message or of all.
+    /// LIST for one message or for all messages.
     List(Option<u32>),
-    /// UIDL, of one message or of all.
+    /// UIDL for one message or for all messages.
     Uidl(Option<u32>),
-    /// RETR
     Retr(u32),
-    /// TOP: a message and how many lines of its body.
+    /// TOP with a message number and the number of body lines.
     Top(u32, u32),
-    /// DELE
     Dele(u32),
-    /// RSET
     Rset,
-    /// NOOP
     Noop,
-    /// QUIT
     Quit,
 }
 
 impl Command {
-    /// Its keyword, in lower case, for metrics.
+    /// Returns the command name in lower case, for metrics.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Capa => "capa",
@@ -63,16 +52,14 @@ impl Command {
     }
 }
 
-/// Why a line is no command.
+/// The reason why a line is not a valid command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadCommand {
-    /// No command has this keyword.
     #[error("unknown command")]
     Unknown,
-    /// The line is not UTF-8.
     #[error("the line is not UTF-8")]
     NotUtf8,
-    /// The arguments are not those of the command; the text says which it wants.
+    /// The arguments are invalid. The text says what the command expects.
     #[error("{0}")]
     Arguments(&'static str),
 }
@@ -85,7 +72,7 @@ const NAME: BadCommand = BadCommand::Arguments("a name is expected");
 const MECHANISM: BadCommand =
     BadCommand::Arguments("a mechanism and perhaps an initial response are expected");
 
-/// Takes a line (without its end) apart.
+/// Parses a command line without its line ending.
 pub fn parse(line: &[u8]) -> Result<Command, BadCommand> {
     let line = std::str::from_utf8(line).map_err(|_| BadCommand::NotUtf8)?;
     let (keyword, rest) = match line.split_once(' ') {
@@ -109,7 +96,7 @@ pub fn parse(line: &[u8]) -> Result<Command, BadCommand> {
             "" => Err(NAME),
             name => Ok(Command::User(name.to_owned())),
         },
-        // nothing is trimmed: spaces belong to the password
+        // The argument is not trimmed, because spaces are part of the password.
         "PASS" => rest.map(|password| Command::Pass(password.to_owned())).ok_or(NAME),
         "AUTH" => auth(rest_of_line),
         "LIST" => Ok(Command::List(optional(rest_of_line)?)),
@@ -144,7 +131,7 @@ fn optional(rest: &str) -> Result<Option<u32>, BadCommand> {
     }
 }
 
-/// A number of digits only; what is too large counts as the largest.
+/// Parses a number that consists only of digits, saturating at `u32::MAX`.
 fn number(text: &str) -> Option<u32> {
     let is_number = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     is_number.then(|| text.parse().unwrap_or(u32::MAX))

@@ -1,54 +1,55 @@
-//! Every length, count and wait that a client controls, in one table.
+//! The limits on every length, count and delay that a client controls.
 
 use std::time::Duration;
 
-/// Longest command line in bytes, without its end (RFC 2449 §4 has 255; names and passwords in UTF-8 are longer).
+/// The maximum length of a command line in bytes, without its line ending. RFC 2449 §4 specifies
+/// 255, but user names and passwords in UTF-8 can be longer.
 pub const LINE: usize = 1024;
-/// Longest SASL message in bytes, decoded.
+/// The maximum size of a decoded SASL message, in bytes.
 pub const SASL: usize = 64 * 1024;
-/// Longest SASL line in bytes, in base64, with room for the AUTH command.
+/// The maximum length of a base64-encoded SASL line, in bytes, including room for the AUTH command.
 pub const SASL_LINE: usize = SASL / 3 * 4 + 256;
-/// Failed sign-ons on one connection before it is closed.
+/// The number of failed logins after which the connection is closed.
 pub const FAILED_SIGN_ONS: u32 = 5;
-/// Commands that make no sense, one after the other, before the connection is closed.
+/// The number of consecutive invalid commands after which the connection is closed.
 pub const BAD_COMMANDS: u32 = 20;
-/// Most messages that one session shows, the oldest ones.
+/// The maximum number of messages in a maildrop. A session lists the oldest ones.
 pub const MESSAGES: usize = 500_000;
-/// A command line before sign-on, a TLS handshake and a SASL answer must be complete by then.
+/// The time allowed before login for each command line, TLS handshake and SASL response.
 pub const WAIT_BEFORE: Duration = Duration::from_secs(60);
-/// A connection must be signed on by then.
+/// The time after connecting within which a client must log in.
 pub const SIGN_ON: Duration = Duration::from_secs(300);
-/// A signed-on client may be silent for so long, or for as long as the setting says if that is less: it keeps others
-/// out of the mailbox. RFC 1939 §3 asks for 10 minutes at least.
+/// The inactivity timeout after login, unless the setting is lower. It is short because an idle
+/// client keeps the mailbox locked. RFC 1939 §3 requires at least 10 minutes.
 pub const WAIT_IDLE: Duration = Duration::from_secs(600);
-/// A client must take [`WRITE_CHUNK`] bytes by then.
+/// The time within which a client must accept [`WRITE_CHUNK`] bytes.
 pub const WAIT_WRITE: Duration = Duration::from_secs(60);
-/// A client must take a whole message in [`WAIT_WRITE`] and the time that its size takes at so many bytes a second.
+/// The minimum download rate in bytes per second. A client must accept a whole message within
+/// [`WRITE_TIMEOUT`] plus the time that its size takes at this rate.
 pub const RATE: u64 = 16 * 1024;
-/// Output is handed to the network in pieces of about this size in bytes.
+/// The approximate size in bytes of the chunks in which output is written to the network.
 pub const WRITE_CHUNK: usize = 64 * 1024;
-/// Bytes of messages that all connections together may hold in memory while they are sent.
+/// The memory in bytes that all connections together may use for messages that are being sent.
 pub const MEMORY: usize = 512 << 20;
-/// A message waits so long for that memory before it is refused.
+/// The time that RETR or TOP waits for memory before it fails.
 pub const WAIT_MEMORY: Duration = Duration::from_secs(30);
 
-/// How long a connection waits for its client. Tests have less patience.
+/// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
 pub struct Waits {
-    /// [`WAIT_BEFORE`].
+    /// Defaults to [`PRE_LOGIN_TIMEOUT`].
     pub before: Duration,
-    /// [`SIGN_ON`].
+    /// Defaults to [`LOGIN_TIMEOUT`].
     pub sign_on: Duration,
-    /// [`WAIT_IDLE`].
+    /// Defaults to [`IDLE_TIMEOUT`].
     pub idle: Duration,
-    /// [`WAIT_WRITE`].
+    /// Defaults to [`WRITE_TIMEOUT`].
     pub write: Duration,
-    /// [`RATE`].
+    /// Defaults to [`MIN_TRANSFER_RATE`].
     pub rate: u64,
 }
 
 impl Waits {
-    /// Those of the table.
     pub const STANDARD: Self = Self {
         before: WAIT_BEFORE,
         sign_on: SIGN_ON,
@@ -57,20 +58,18 @@ impl Waits {
         rate: RATE,
     };
 
-    /// How long a client may take for a message of so many bytes.
+    /// Returns the time within which a client must accept a message of `size` bytes.
     pub fn message(&self, size: usize) -> Duration {
         self.write + Duration::from_secs_f64(size as f64 / self.rate.max(1) as f64)
     }
 }
 
-/// One row of the table of limits.
+/// An entry of the table of limits.
 #[derive(Clone, Copy, Debug)]
 pub struct LimitSpec {
-    /// What is limited, with its unit.
+    /// The limited quantity and its unit.
     pub what: &'static str,
-    /// The limit.
     pub value: u64,
-    /// What happens beyond it.
     pub beyond: &'static str,
 }
 
@@ -78,7 +77,7 @@ const fn row(what: &'static str, value: u64, beyond: &'static str) -> LimitSpec 
     LimitSpec { what, value, beyond }
 }
 
-/// All limits, for the guide.
+/// The table of limits that appears in the guide.
 pub const LIMITS: &[LimitSpec] = &[
     row("command line, bytes", LINE as u64, "-ERR, connection closed"),
     row("SASL message, bytes", SASL as u64, "-ERR"),

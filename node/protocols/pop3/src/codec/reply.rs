@@ -1,24 +1,24 @@
-//! What the server says.
+//! Encodes responses.
 
 use std::fmt::{self, Write as _};
 
 use bytes::{Bytes, BytesMut};
 
-/// Response codes: what a program may conclude from a refusal.
+/// Extended response codes, which tell a client why a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Code {
-    /// Another session has the mailbox (RFC 2449 §8.1.2).
+    /// Another session holds the maildrop lock (RFC 2449 §8.1.2).
     InUse,
-    /// Name or password are wrong (RFC 3206 §4.3).
+    /// The user name or password is wrong (RFC 3206 §4.3).
     Auth,
-    /// Later it may work (RFC 3206 §4.1).
+    /// The failure is temporary (RFC 3206 §4.1).
     SysTemp,
-    /// Somebody has to do something before it works (RFC 3206 §4.2).
+    /// The failure persists until someone intervenes (RFC 3206 §4.2).
     SysPerm,
 }
 
 impl Code {
-    /// As it is sent.
+    /// Returns the code as it is sent, without brackets.
     pub const fn text(self) -> &'static str {
         match self {
             Self::InUse => "IN-USE",
@@ -29,43 +29,42 @@ impl Code {
     }
 }
 
-/// Composes what is sent next.
+/// A buffer in which responses are encoded.
 #[derive(Debug, Default)]
 pub struct Writer(BytesMut);
 
 impl Writer {
-    /// Whether there is nothing.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Bytes so far.
+    /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// What is composed; the writer is empty then.
+    /// Removes and returns the buffered bytes.
     pub fn take(&mut self) -> Bytes {
         self.0.split().freeze()
     }
 
-    /// Bytes as they are.
+    /// Appends raw bytes.
     pub fn bytes(&mut self, bytes: &[u8]) {
         self.0.extend_from_slice(bytes);
     }
 
-    /// A line.
+    /// Appends a line and its CRLF.
     pub fn line(&mut self, text: impl fmt::Display) {
-        // writing into memory does not fail
+        // Writing to memory cannot fail.
         let _ = write!(self.0, "{text}\r\n");
     }
 
-    /// +OK
+    /// Appends a `+OK` response.
     pub fn ok(&mut self, text: impl fmt::Display) {
         self.line(format_args!("+OK {text}"));
     }
 
-    /// -ERR
+    /// Appends an `-ERR` response.
     pub fn err(&mut self, code: Option<Code>, text: impl fmt::Display) {
         match code {
             Some(code) => self.line(format_args!("-ERR [{}] {text}", code.text())),
@@ -73,7 +72,7 @@ impl Writer {
         }
     }
 
-    /// The end of an answer of many lines.
+    /// Appends the line that terminates a multi-line response.
     pub fn end(&mut self) {
         self.bytes(b".\r\n");
     }

@@ -1,11 +1,12 @@
-//! Messages as answers of many lines (RFC 1939 §3).
+//! Encodes messages as multi-line responses (RFC 1939 §3).
 
 use super::Writer;
 
-/// Carries a message over in pieces: a dot before a line's dot, CRLF at the end of every line.
+/// Encodes a message chunk by chunk. It doubles a dot at the start of a line and ends every line
+/// with CRLF.
 ///
-/// A line feed without carriage return gets one: a client that takes it for the end of a line would otherwise see lines,
-/// and an end of the message, that its sender chose.
+/// A bare LF becomes CRLF. Otherwise the sender of a message could forge lines, and the end of the
+/// message, for a client that treats LF as a line ending.
 #[derive(Debug)]
 pub struct Stuffer {
     at_start: bool,
@@ -19,7 +20,7 @@ impl Default for Stuffer {
 }
 
 impl Stuffer {
-    /// The next piece.
+    /// Encodes the next chunk.
     pub fn push(&mut self, mut piece: &[u8], out: &mut Writer) {
         while !piece.is_empty() {
             if self.at_start && piece.first() == Some(&b'.') {
@@ -40,7 +41,7 @@ impl Stuffer {
         }
     }
 
-    /// The end of the message.
+    /// Completes the last line and terminates the response.
     pub fn finish(self, out: &mut Writer) {
         if !self.at_start {
             out.bytes(if self.after_return { b"\n" } else { b"\r\n" });
@@ -49,7 +50,7 @@ impl Stuffer {
     }
 }
 
-/// Header, empty line and the first `lines` lines of the body (RFC 1939 §7).
+/// Returns the header, the blank line and the first `lines` lines of the body (RFC 1939 §7).
 pub fn top(message: &[u8], lines: u32) -> &[u8] {
     let mut left: Option<u32> = None;
     let mut start = 0;

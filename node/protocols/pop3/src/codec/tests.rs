@@ -1,4 +1,4 @@
-//! Tables of lines and messages.
+//! Table-driven tests of command parsing and message encoding.
 
 use proptest::prelude::*;
 
@@ -13,7 +13,8 @@ fn auth(mechanism: Option<&str>, initial: Option<&str>) -> Result<Command, BadCo
     Ok(Command::Auth { mechanism: mechanism.map(str::to_owned), initial })
 }
 
-/// Whether two outcomes are the same; a command has no Debug.
+/// Compares two parse results, ignoring the text of argument errors. `assert_eq!` cannot be used,
+/// because commands do not implement `Debug`.
 fn agree(got: &Result<Command, BadCommand>, wanted: &Result<Command, BadCommand>) -> bool {
     match (got, wanted) {
         (Err(BadCommand::Arguments(_)), Err(BadCommand::Arguments(_))) => true,
@@ -79,7 +80,7 @@ fn lines_end_by_lf_with_or_without_cr_and_at_a_stated_length() {
         (&format!("{sasl}A\r\n"), true, Err(TooLong)),
         (&format!("{sasl}\r\n"), false, Err(TooLong)),
     ] {
-        // as a whole and byte by byte
+        // Feed the input all at once, and then byte by byte.
         for size in [usize::MAX, 1] {
             let mut input = Input::default();
             let mut got = Ok(Vec::new());
@@ -109,7 +110,8 @@ fn what_is_sent_ends_once_and_where_it_should() {
         ("no end", "no end\r\n.\r\n"),
         ("half\r", "half\r\n.\r\n"),
         ("", ".\r\n"),
-        // what a client would take for the end of the message, if it takes LF for the end of a line
+        // A client that treats a bare LF as a line ending would mistake these for the end of the
+        // message.
         ("a\n.\nQUIT\n", "a\r\n..\r\nQUIT\r\n.\r\n"),
         ("a\r\n.\n", "a\r\n..\r\n.\r\n"),
         ("a\n.\r\n", "a\r\n..\r\n.\r\n"),

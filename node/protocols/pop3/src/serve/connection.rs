@@ -1,4 +1,4 @@
-//! One connection from greeting to good bye. Commands run in order.
+//! The command loop of one connection, from the greeting to QUIT. Commands run in order.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -17,19 +17,20 @@ use crate::{
     session::{Closed, Flow, Out, Session},
 };
 
-/// How often a silent session is looked at: its account may be disabled, or its lock lost.
+/// The interval at which an idle session is checked for a disabled account or a lost lock.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// A signed-on client's account, and its mailbox to itself.
+/// The account of an authenticated client and its maildrop lock.
 pub(super) struct SignedOn {
     pub(super) account: AccountId,
     pub(super) held: Held,
-    /// The right of who signed on to go on.
+    /// Reports when the authenticated user loses the right to continue the session.
     pub(super) standing: Standing,
 }
 
 impl SignedOn {
-    /// Why the session cannot go on: for what is known of the right to, or because the mailbox is another one's.
+    /// Returns the error that ends the session if the user has lost access (`ended`) or another
+    /// session holds the lock.
     fn cause(&self, over: Option<Ended>) -> Option<(Code, &'static str)> {
         let account = self.account.0;
         if let Some(cause) = over {
@@ -44,7 +45,6 @@ impl SignedOn {
     }
 }
 
-/// One connection.
 pub(super) struct Connection {
     pub(super) context: Arc<Context>,
     pub(super) session: Session<StorePort>,
@@ -59,7 +59,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Takes a connection, under TLS if it begins so.
+    /// Sets up an accepted connection, including the handshake for implicit TLS.
     pub(super) async fn open(
         stream: TcpStream,
         address: IpAddr,
@@ -88,7 +88,7 @@ impl Connection {
         Some(connection)
     }
 
-    /// From greeting to good bye.
+    /// Sends the greeting and handles commands until the connection ends.
     pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), Closed> {
         self.out.writer.ok(format_args!("{} Posthouse ready", self.context.services.host));
         while let Some(line) = self.command(stop).await? {
@@ -99,9 +99,10 @@ impl Connection {
         Ok(())
     }
 
-    /// Ends the connection.
+    /// Releases the lock, flushes pending output and closes the connection.
     pub(super) async fn close(&mut self) {
-        // first, so that a client that comes back at once is not kept out by itself
+        // The lock is released first, so that a client that reconnects immediately is not blocked
+        // by its own lock.
         if let Some(signed_on) = self.signed_on.take() {
             signed_on.held.release().await;
         }
@@ -109,7 +110,7 @@ impl Connection {
         self.out.wire.close().await;
     }
 
-    /// The next command line; `None` if the connection is to be closed.
+    /// Reads the next command line. Returns `None` if the connection must be closed.
     async fn command(&mut self, stop: &CancellationToken) -> Result<Option<Bytes>, Closed> {
         let since = Instant::now();
         loop {
@@ -127,8 +128,8 @@ impl Connection {
         }
     }
 
-    /// Until when the client may be silent. RFC 1939 §3: then the connection ends without an answer, and nothing is
-    /// deleted.
+    /// Returns the time by which the client must send more input. After that, the connection closes
+    /// without a response and nothing is deleted (RFC 1939 §3).
     fn deadline(&self, since: Instant) -> Instant {
         let waits = &self.context.waits;
         if self.signed_on.is_none() {
@@ -138,7 +139,7 @@ impl Connection {
         since + idle.min(waits.idle)
     }
 
-    /// Waits for bytes; whether there are any. Otherwise the connection ends.
+    /// Waits for input. Returns `false` if the connection must be closed instead.
     pub(super) async fn wait(
         &mut self,
         since: Instant,
@@ -161,7 +162,8 @@ impl Connection {
                 () = sleep_until(deadline.min(Instant::now() + LOOK)) => {}
             }
             if let Some((code, text)) = self.is_over() {
-                // nobody has asked, but it lies there for the next command to read
+                // The response is unsolicited. The client reads it as the response to its next
+                // command.
                 self.out.writer.err(Some(code), text);
                 return Ok(false);
             }
@@ -171,26 +173,28 @@ impl Connection {
         }
     }
 
-    /// Why a signed-on session cannot go on, as far as that was found already.
+    /// Returns the error that ends an authenticated session, using the cached result of the access
+    /// check.
     fn is_over(&self) -> Option<(Code, &'static str)> {
         let signed_on = self.signed_on.as_ref()?;
         signed_on.cause(signed_on.standing.over())
     }
 
-    /// Why a signed-on session may remove nothing, as of now.
+    /// Returns the error that ends an authenticated session, using a fresh access check.
     fn may_not_remove(&self) -> Option<(Code, &'static str)> {
         let signed_on = self.signed_on.as_ref()?;
         signed_on.cause(signed_on.standing.check().err())
     }
 
-    /// Does a command; whether the connection goes on.
+    /// Parses and executes a command. Returns whether the connection stays open.
     async fn answer(&mut self, line: &[u8], stop: &CancellationToken) -> Result<bool, Closed> {
         let command = match parse(line) {
             Ok(command) => command,
             Err(bad) => return Ok(self.bad(bad)),
         };
         self.bad_commands = 0;
-        // right before anything is removed all is looked at anew; otherwise what was found already does
+        // QUIT deletes messages, so access is checked again first. Other commands use the cached
+        // result.
         let over = match command {
             Command::Quit => self.may_not_remove(),
             _ => self.is_over(),
@@ -224,7 +228,8 @@ impl Connection {
 
     async fn start_tls(&mut self) -> Result<(), Closed> {
         if self.input.has_begun() {
-            // a man in the middle may have put commands in front of the client's (RFC 2595 §4)
+            // A man in the middle may have injected plaintext commands ahead of the client's
+            // (RFC 2595 §4).
             let address = self.origin.address;
             tracing::warn!(target: "security", %address, "POP3 commands sent before TLS began");
             drop(self.out.writer.take());

@@ -1,8 +1,8 @@
-//! One session to a mailbox (RFC 1939 §4), in the whole cluster.
+//! The cluster-wide maildrop lock, which allows one session per mailbox (RFC 1939 §4).
 //!
-//! The lock is a piece of state in the directory that expires, held by a session and renewed while it lasts: when a node
-//! dies, the lock of its sessions is gone in a minute. It keeps two programs from doing the same work; it is not what
-//! keeps mail safe, since messages are removed by their unique identifiers.
+//! The lock is an expiring entry in the directory, which the session renews while it lasts. If a
+//! node fails, the locks of its sessions expire within a minute. The lock prevents two clients from
+//! doing the same work. Mail safety does not depend on it, because messages are deleted by UID.
 
 use std::{
     collections::HashSet,
@@ -23,36 +23,36 @@ use super::Services;
 
 const SPACE: &str = "pop3";
 
-/// How long a lock lasts.
+/// The lifetime and renewal interval of a lock.
 #[derive(Clone, Copy, Debug)]
 pub struct Terms {
-    /// Without being renewed.
+    /// The time after which a lock expires unless it is renewed.
     pub expires: Duration,
-    /// How often it is renewed.
     pub renewed: Duration,
 }
 
 impl Terms {
-    /// Those in use: a node that died keeps nobody out for longer than a minute.
+    /// The production values. A failed node blocks a mailbox for at most one minute.
     pub const STANDARD: Self =
         Self { expires: Duration::from_secs(60), renewed: Duration::from_secs(20) };
 }
 
-/// The mailbox has a session already.
+/// Another session holds the lock.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InUse;
 
-/// Locks of this node's sessions.
+/// The locks held by this node's sessions.
 pub(crate) struct Locks {
     directory: Directory,
     env: Environment,
     terms: Terms,
-    /// This node, as it is named in its locks.
+    /// The host name that identifies this node in its lock entries.
     host: String,
     held: Mutex<HashSet<MailboxId>>,
 }
 
-/// A mailbox that belongs to a session. Given back by [`Held::release`], or a little later when dropped.
+/// A session's lock on a mailbox. [`MaildropLock::release`] releases it immediately, and dropping
+/// it releases it in the background.
 pub(crate) struct Held {
     key: Arc<Key>,
     _renewal: DropGuard,
@@ -61,11 +61,11 @@ pub(crate) struct Held {
 struct Key {
     locks: Arc<Locks>,
     mailbox: MailboxId,
-    /// What stands in the directory.
+    /// The value of the lock entry in the directory.
     value: Vec<u8>,
     is_lost: AtomicBool,
     is_released: AtomicBool,
-    /// One change at a time, so that nothing is renewed after it was given back.
+    /// Serialises writes, so that a renewal cannot follow the release.
     writing: tokio::sync::Mutex<()>,
 }
 
@@ -80,8 +80,8 @@ impl Locks {
         })
     }
 
-    /// Takes the lock of a mailbox, if nobody has it. A node that reaches no majority locks for itself only: mail can be
-    /// read there all the same.
+    /// Acquires the lock on a mailbox unless another session holds it. A node without quorum locks
+    /// only locally, so that mail can still be read there.
     pub(crate) async fn take(self: &Arc<Self>, mailbox: MailboxId) -> Result<Held, InUse> {
         if !self.held.lock().insert(mailbox) {
             return Err(InUse);
@@ -98,7 +98,8 @@ impl Locks {
         match key.put(true).await {
             Ok(()) => {}
             Err(ChangeError::Refused(ChangeRefusal::Exists)) if key.was_ours() => {
-                // left behind by an earlier run of this node, or by a session whose release got lost
+                // The entry was left by an earlier run of this node, or by a session whose release
+                // failed.
                 if let Err(error) = key.put(false).await {
                     key.only_here(&error);
                 }
@@ -117,13 +118,13 @@ impl Locks {
 }
 
 impl Held {
-    /// Whether somebody else has the mailbox by now.
+    /// Returns whether another session has taken over the lock.
     pub(crate) fn is_lost(&self) -> bool {
         self.key.look();
         self.key.is_lost.load(Ordering::SeqCst)
     }
 
-    /// Gives the mailbox back, so that the next session can begin.
+    /// Releases the lock, so that the next session can start.
     pub(crate) async fn release(self) {
         self.key.release().await;
     }
@@ -134,13 +135,14 @@ impl Key {
         self.locks.directory.ephemeral(SPACE, self.mailbox.0.as_bytes())
     }
 
-    /// Whether what stands in the directory was put there by this node. No other session of it has the mailbox.
+    /// Returns whether this node wrote the entry in the directory. If so, no other session on this
+    /// node holds the mailbox.
     fn was_ours(&self) -> bool {
         let ours = format!("{} ", self.locks.host).into_bytes();
         self.present().is_some_and(|value| value.starts_with(&ours))
     }
 
-    /// Learns whether another session took the lock while it was expired.
+    /// Marks the lock as lost if another session acquired it after it expired.
     fn look(&self) {
         if self.present().is_some_and(|value| *value != self.value) && !self.was_ours() {
             self.is_lost.store(true, Ordering::SeqCst);
@@ -168,7 +170,7 @@ impl Key {
         self.locks.directory.change(Actor::System("POP3".to_owned()), change).await
     }
 
-    /// Gives the lock back, once.
+    /// Releases the lock. Repeated calls do nothing.
     async fn release(&self) {
         if self.is_released.swap(true, Ordering::SeqCst) {
             return;
@@ -194,7 +196,7 @@ impl Drop for Held {
     }
 }
 
-/// Renews a lock until its session ends or somebody else has it.
+/// Renews a lock until its session ends or the lock is lost.
 async fn renew(key: Arc<Key>, end: CancellationToken) {
     let terms = key.locks.terms;
     loop {

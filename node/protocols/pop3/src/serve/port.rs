@@ -1,4 +1,4 @@
-//! The session's way to the store, and to memory.
+//! Connects a session to the store and to the memory limit for messages.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 use super::{Context, MEMORY_UNIT};
 use crate::{codec::limits, session::Port};
 
-/// Asks whoever leads the store; a new leader is waited for.
+/// Sends requests to the leader of the store, and waits for a new leader if there is none.
 pub(crate) struct StorePort(Arc<Context>, Mutex<Actor>);
 
 impl StorePort {
@@ -17,7 +17,7 @@ impl StorePort {
         Self(context, Mutex::default())
     }
 
-    /// Who stands in the trail from now on.
+    /// Sets the actor that the audit log records from now on.
     pub(crate) fn acts_for(&self, actor: Actor) {
         *self.1.lock() = actor;
     }

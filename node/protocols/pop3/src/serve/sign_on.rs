@@ -1,4 +1,5 @@
-//! PASS and AUTH: carries messages between the client and `auth`, then takes the mailbox.
+//! PASS and AUTH: relays the exchange between the client and the authenticator, then locks the
+//! maildrop.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -14,18 +15,18 @@ use crate::{
     session::{Closed, SignOn},
 };
 
-/// How an exchange ended.
+/// The outcome of an authentication attempt.
 enum End {
     SignedOn(Box<Identity>),
     Refused(Reason),
-    /// The client gave up or sent something that is no answer.
+    /// The client cancelled the exchange or sent a malformed response.
     Broken(&'static str),
-    /// The connection is to be closed.
+    /// The connection must be closed.
     Closed,
 }
 
 impl Connection {
-    /// Signs on and answers; whether the connection goes on.
+    /// Authenticates the client and sends the response. Returns whether the connection stays open.
     pub(super) async fn sign_on(
         &mut self,
         how: SignOn,
@@ -72,7 +73,7 @@ impl Connection {
         stop: &CancellationToken,
     ) -> Result<End, Closed> {
         let mut line = match initial {
-            // RFC 5034 §4: = is the empty response
+            // `=` denotes an empty initial response (RFC 5034 §4).
             Some(initial) if initial == b"=" => Bytes::new(),
             Some(initial) => initial.into(),
             None => {
@@ -98,7 +99,8 @@ impl Connection {
                     return Ok(End::SignedOn(Box::new(identity)));
                 }
                 Step::Done { identity, last: Some(last) } => {
-                    // POP3 has no data with success: a challenge with an empty answer
+                    // POP3 cannot send additional data with success, so the data goes in a final
+                    // challenge that requires an empty response.
                     return Ok(match self.challenge(&last, stop).await? {
                         Some(answer) if answer.is_empty() => End::SignedOn(Box::new(identity)),
                         Some(_) => End::Broken("an empty answer is expected"),
@@ -113,7 +115,8 @@ impl Connection {
         }
     }
 
-    /// Sends a challenge and reads the answer, still in base64; `None` if the connection ends.
+    /// Sends a challenge and returns the client's response, still in base64. Returns `None` if the
+    /// connection must be closed.
     async fn challenge(
         &mut self,
         challenge: &[u8],
@@ -136,7 +139,7 @@ impl Connection {
         }
     }
 
-    /// Takes the mailbox and shows what is in it; whether the connection goes on.
+    /// Locks and loads the maildrop. Returns whether the connection stays open.
     async fn welcome(&mut self, identity: &Identity) -> Result<bool, Closed> {
         let account = identity.account.id;
         let per_user = self.context.services.directory.integer(key::SESSIONS_PER_ADDRESS);

@@ -1,4 +1,4 @@
-//! One connection's bytes: in clear, under TLS.
+//! The byte stream of a connection: plaintext or TLS.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -14,20 +14,20 @@ use crate::{
     session::{Closed, Wire},
 };
 
-/// Bytes read at once.
+/// The maximum number of bytes that are read at once.
 const READ: usize = 8 * 1024;
-/// At the end, unread bytes are taken for so long, so that the client sees our last line.
+/// The time for which unread input is drained on close, so that the client receives the last
+/// response.
 const LINGER: Duration = Duration::from_secs(2);
 const LINGER_BYTES: usize = 1 << 20;
 
 pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
-/// A connection.
 pub(crate) struct Transport {
     io: Option<Box<dyn Io>>,
     waits: Waits,
-    /// When the message that is being sent must have been taken.
+    /// The time by which the client must have accepted the message that is being sent.
     deadline: Option<Instant>,
 }
 
@@ -36,7 +36,7 @@ impl Transport {
         Self { io: Some(Box::new(io)), waits, deadline: None }
     }
 
-    /// Appends some bytes to `into`. Loses nothing when dropped.
+    /// Reads some bytes and appends them to `into`. This method is cancel safe.
     pub(crate) async fn read(&mut self, into: &mut BytesMut) -> Result<(), Closed> {
         let io = self.io.as_mut().ok_or(Closed)?;
         into.reserve(READ);
@@ -46,7 +46,8 @@ impl Transport {
         }
     }
 
-    /// The TLS handshake. Everything in clear that was read before must have been used.
+    /// Performs the TLS handshake. The caller must have consumed all plaintext input that was read
+    /// before.
     pub(crate) async fn start_tls(
         &mut self,
         tls: &ServerTls,
@@ -62,7 +63,7 @@ impl Transport {
         }
     }
 
-    /// Ends the connection so that what was sent arrives.
+    /// Closes the connection gracefully, so that the client receives all output.
     pub(crate) async fn close(&mut self) {
         let Some(mut io) = self.io.take() else { return };
         let end = async {
@@ -92,7 +93,7 @@ impl Wire for Transport {
             let by = Instant::now() + self.waits.write;
             let by = self.deadline.map_or(by, |deadline| deadline.min(by));
             if !matches!(timeout_at(by, write).await, Ok(Ok(()))) {
-                // nothing that could follow would make sense to the client
+                // After a partial write, the client could not parse any further output.
                 self.io = None;
                 return Err(Closed);
             }

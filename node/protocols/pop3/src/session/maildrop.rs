@@ -1,4 +1,4 @@
-//! The maildrop (RFC 1939 §5): what was in the INBOX when the session began.
+//! The maildrop (RFC 1939 §5): the contents of the INBOX at the start of the session.
 
 use bytes::Bytes;
 use posthouse_store::{
@@ -12,7 +12,6 @@ use crate::codec::limits::MESSAGES;
 const NO_MESSAGE: Fail = Fail::new("no such message");
 const INBOX: &str = "INBOX";
 
-/// One message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Message {
     uid: Uid,
@@ -20,8 +19,8 @@ pub(super) struct Message {
     is_deleted: bool,
 }
 
-/// Messages by their numbers. A number stands for the same message until the end of the session, whatever others do
-/// to the folder.
+/// The messages, indexed by message number. A number refers to the same message for the whole
+/// session, even if other clients change the folder.
 #[derive(Debug)]
 pub(super) struct Maildrop {
     mailbox: MailboxId,
@@ -31,8 +30,8 @@ pub(super) struct Maildrop {
 }
 
 impl Maildrop {
-    /// What is there now. Messages that another program has marked with \Deleted are left out: their user has deleted
-    /// them.
+    /// Loads the current contents of the INBOX. Messages that another client has flagged as
+    /// \Deleted are omitted, because the user has deleted them.
     pub(super) async fn load<P: Port>(port: &P, mailbox: MailboxId) -> Result<Self, Fail> {
         let folder = inbox(port, mailbox).await?;
         let (folder, uid_validity) = (folder.id, folder.uid_validity);
@@ -56,30 +55,30 @@ impl Maildrop {
         }
     }
 
-    /// Number and size of the messages that are not marked as deleted.
+    /// Returns the number and total size of the messages that are not marked as deleted.
     pub(super) fn total(&self) -> (usize, u64) {
         let present = self.messages.iter().filter(|message| !message.is_deleted);
         present.fold((0, 0), |(count, size), m| (count + 1, size + u64::from(m.size)))
     }
 
-    /// Those messages with their numbers.
+    /// Iterates over the messages that are not marked as deleted, with their numbers.
     pub(super) fn messages(&self) -> impl Iterator<Item = (usize, &Message)> {
         let numbered = self.messages.iter().enumerate();
         numbered.filter(|(_, message)| !message.is_deleted).map(|(at, message)| (at + 1, message))
     }
 
-    /// One of them.
+    /// Returns the message with this number, unless it is marked as deleted.
     pub(super) fn message(&self, number: u32) -> Result<&Message, Fail> {
         let message = index(number).and_then(|at| self.messages.get(at));
         message.filter(|message| !message.is_deleted).ok_or(NO_MESSAGE)
     }
 
-    /// Stays with a message wherever its mailbox goes, and is never given to another one.
+    /// Returns the unique id for UIDL. The id survives a move of the mailbox to another store and
+    /// is never reused.
     pub(super) fn unique_id(&self, message: &Message) -> String {
         format!("{:08x}{:08x}", self.uid_validity, message.uid)
     }
 
-    /// Marks a message as deleted.
     pub(super) fn delete(&mut self, number: u32) -> Result<(), Fail> {
         let message = index(number).and_then(|at| self.messages.get_mut(at));
         let message = message.filter(|message| !message.is_deleted).ok_or(NO_MESSAGE)?;
@@ -87,12 +86,12 @@ impl Maildrop {
         Ok(())
     }
 
-    /// Takes all marks back.
+    /// Clears all deletion marks.
     pub(super) fn reset(&mut self) {
         self.messages.iter_mut().for_each(|message| message.is_deleted = false);
     }
 
-    /// The bytes of a message.
+    /// Loads the content of a message.
     pub(super) async fn body<P: Port>(
         &mut self,
         port: &P,
@@ -108,7 +107,8 @@ impl Maildrop {
         }
     }
 
-    /// Removes what is marked as deleted: at once, up to [`Request::MAX_CHANGED`] messages. How many.
+    /// Removes the messages that are marked as deleted and returns their number. Each batch of up
+    /// to [`Request::MAX_ITEMS_PER_WRITE`] messages is removed in one request.
     pub(super) async fn update<P: Port>(mut self, port: &P) -> Result<usize, Fail> {
         let deleted = self.messages.iter().filter(|message| message.is_deleted);
         let uids: Vec<Uid> = deleted.map(|message| message.uid).collect();
@@ -125,7 +125,8 @@ impl Maildrop {
             let request = |folder| Request::Remove { mailbox, folder, uids: uids.clone() };
             self.ask(port, request).await?
         } else {
-            // until every node is up to date: a crash between the two leaves the mark, and POP3 does not show those
+            // Older nodes need two requests. A crash between them leaves the messages flagged as
+            // \Deleted, which POP3 does not list.
             let mark = |folder| Request::SetFlags {
                 mailbox,
                 folder,
@@ -159,7 +160,8 @@ impl Maildrop {
         }
     }
 
-    /// Asks about the folder. It has another number after a move to another store, but uids of the same validity.
+    /// Sends a request about the INBOX. After the mailbox moves to another store, the folder has a
+    /// new id but the same UIDVALIDITY, so the request is retried with that id.
     async fn ask<P: Port>(
         &mut self,
         port: &P,

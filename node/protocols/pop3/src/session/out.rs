@@ -1,4 +1,4 @@
-//! The way out.
+//! Buffers and sends responses.
 
 use std::future::Future;
 
@@ -6,17 +6,16 @@ use bytes::Bytes;
 
 use crate::codec::{Writer, limits::WRITE_CHUNK};
 
-/// The connection is gone, or the client does not take what we send.
+/// The connection is closed, or the client does not read its responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection is closed")]
 pub struct Closed;
 
-/// Where bytes go. Waits while the client does not take them, within a limit.
+/// The destination of response bytes. Sending waits for a slow client, up to a timeout.
 pub trait Wire: Send {
-    /// Sends bytes.
     fn send(&mut self, bytes: Bytes) -> impl Future<Output = Result<(), Closed>> + Send;
 
-    /// A message of so many bytes begins, or is over (`None`): its client may take it in a bounded time.
+    /// Starts the deadline for sending a message of this size, or clears it with `None`.
     fn message(&mut self, _size: Option<usize>) {}
 }
 
@@ -27,21 +26,18 @@ impl Wire for Vec<u8> {
     }
 }
 
-/// Composes and sends.
+/// A response buffer and the stream to which it is flushed.
 pub struct Out<W> {
-    /// What is composed next.
     pub writer: Writer,
-    /// Where it goes.
     pub wire: W,
 }
 
 impl<W: Wire> Out<W> {
-    /// Nothing composed yet.
     pub fn new(wire: W) -> Self {
         Self { writer: Writer::default(), wire }
     }
 
-    /// Sends all that is composed.
+    /// Sends all buffered output.
     pub async fn flush(&mut self) -> Result<(), Closed> {
         if self.writer.is_empty() {
             return Ok(());
@@ -49,7 +45,7 @@ impl<W: Wire> Out<W> {
         self.wire.send(self.writer.take()).await
     }
 
-    /// Sends what is composed if it is much.
+    /// Sends the buffered output if it fills a chunk.
     pub async fn flush_full(&mut self) -> Result<(), Closed> {
         if self.writer.len() >= WRITE_CHUNK { self.flush().await } else { Ok(()) }
     }

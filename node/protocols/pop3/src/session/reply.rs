@@ -1,4 +1,4 @@
-//! How a command fails: the one conversion of what can go wrong to what the client is told.
+//! The errors of commands. All errors are mapped to responses here.
 
 use std::borrow::Cow;
 
@@ -7,28 +7,28 @@ use posthouse_store::{Refusal, StoreError};
 use super::out::Closed;
 use crate::codec::{Code, Writer};
 
-/// Why a command was not done.
+/// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fail {
-    /// Refused; the session goes on.
+    /// The command is refused, and the session continues.
     Refused(Option<Code>, Cow<'static, str>),
-    /// There is nobody left to tell.
+    /// The connection is closed, so no response can be sent.
     Closed,
 }
 
 impl Fail {
-    /// Refused for a reason that has no code.
+    /// Returns an error without a response code.
     pub(crate) const fn new(text: &'static str) -> Self {
         Self::Refused(None, Cow::Borrowed(text))
     }
 
-    /// An answer of the store that does not fit the question.
+    /// Logs and returns the error for a store response that does not match the request.
     pub(crate) fn unexpected() -> Self {
         tracing::error!(target: "error", "the store gave an answer that does not fit the question");
         Self::Refused(Some(Code::SysPerm), "internal error".into())
     }
 
-    /// Tells the client.
+    /// Writes the error response.
     pub fn answer(&self, out: &mut Writer) -> Result<(), Closed> {
         match self {
             Self::Refused(code, text) => out.err(*code, text),

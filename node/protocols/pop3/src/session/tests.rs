@@ -1,4 +1,4 @@
-//! Sessions without IO: a folder in memory, output in a vector.
+//! Session tests without I/O, using an in-memory folder and a vector for output.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use posthouse_store::{BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusa
 use super::*;
 use crate::codec::parse;
 
-/// An INBOX that others change behind the session's back.
+/// A store with an INBOX, which the tests modify as another client would.
 struct Fake {
     state: Mutex<State>,
     can_remove: bool,
@@ -19,12 +19,12 @@ struct Fake {
 struct State {
     folder: u64,
     uid_validity: u32,
-    /// Text and system flags by uid.
+    /// The content and system flags of each message, by UID.
     items: BTreeMap<u32, (String, u8)>,
     is_down: bool,
-    /// Changing requests, by the first word of their Debug form.
+    /// The modifying requests received, each as the first word of its `Debug` output.
     changes: Vec<String>,
-    /// Bytes of memory that are free.
+    /// The available memory in bytes.
     room: u32,
 }
 
@@ -96,7 +96,7 @@ impl State {
         }
         match request {
             Request::Folder { .. } => Response::Folder(self.folder()),
-            // two at once, so that there are rounds
+            // Pages of two items force the session to make several requests.
             Request::Items { uids, .. } => {
                 let found = self.items.iter().filter(|(uid, _)| uids.contains(**uid));
                 let mut items: Vec<_> =
@@ -174,7 +174,7 @@ impl<'a> Lab<'a> {
         lab
     }
 
-    /// What the server says to a line, up to now.
+    /// Executes a command and returns all output since it was last taken.
     fn say(&mut self, line: &str) -> String {
         let Ok(command) = parse(line.as_bytes()) else { panic!("{line}") };
         let flow = wait(self.session.run(command, &mut self.out)).unwrap();
@@ -254,7 +254,7 @@ fn before_sign_on_nothing_is_shown_and_without_tls_no_password_is_read() {
         panic!("no sign-on")
     };
     assert_eq!((user.as_str(), password.as_str()), ("anna", " a b "));
-    // a name is good for one password
+    // Each USER command is valid for only one PASS.
     assert_eq!(lab.say("PASS x"), "-ERR USER comes first\r\n");
 
     lab.session.capabilities.tls = false;
@@ -313,7 +313,7 @@ fn numbers_stay_with_their_messages_while_others_change_the_folder() {
         let mut state = fake.state.lock();
         state.items.remove(&2);
         state.items.insert(50, ("new\r\n".into(), 0));
-        // the mailbox has moved to another store
+        // The mailbox has moved to another store.
         state.folder = 8;
     }
     assert_eq!(lab.say("STAT"), "+OK 3 17\r\n");

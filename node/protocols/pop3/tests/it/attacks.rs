@@ -1,4 +1,4 @@
-//! The attacks of the reliability catalogue that concern POP3.
+//! Tests for the attacks in the reliability catalogue that apply to POP3.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +10,7 @@ use posthouse_pop3::{codec::limits::Waits, serve::Terms};
 use crate::support;
 use crate::support::Server;
 
-/// A3: what is sent before the handshake is never taken for what comes under it.
+/// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_injected_before_tls_close_the_connection() {
     let server = Server::start().await;
@@ -21,7 +21,8 @@ async fn commands_injected_before_tls_close_the_connection() {
     }
 }
 
-/// A14: hostile lines, before and after sign-on, end at a stated limit, and others are served.
+/// A14: Hostile input before and after login is rejected at a documented limit, and other clients
+/// are still served.
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_lines_are_refused_and_harm_nobody_else() {
     let server = Server::start().await;
@@ -39,7 +40,7 @@ async fn hostile_lines_are_refused_and_harm_nobody_else() {
         ([b"AUTH PLAIN\r\n".to_vec(), million].concat(), "-ERR the line is too long"),
     ] {
         let mut c = server.connect().await;
-        // the server may close while this is still being sent
+        // The server may close the connection before the write completes.
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, &wire).await;
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, b"\r\nQUIT\r\n").await;
         let seen = c.end().await;
@@ -54,7 +55,7 @@ async fn hostile_lines_are_refused_and_harm_nobody_else() {
     assert_eq!(c.lines("TOP 1 4294967295").await.last().map(String::as_str), Some("hello"));
 }
 
-/// A14: a hundred sessions at once for one mailbox, each of which would fetch and delete everything.
+/// A14: A hundred concurrent sessions for one mailbox each try to list and delete every message.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hundred_sessions_at_once_get_each_message_once() {
     let server = std::sync::Arc::new(Server::start().await);
@@ -91,7 +92,8 @@ async fn a_hundred_sessions_at_once_get_each_message_once() {
     assert!(server.uids(server.ada).await.is_empty());
 }
 
-/// A14: mail that comes and goes while sessions begin and end never changes what a unique identifier stands for.
+/// A14: A unique id always refers to the same message, even if mail is delivered and deleted while
+/// sessions start and end.
 #[tokio::test(flavor = "multi_thread")]
 async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
     let server = std::sync::Arc::new(Server::start().await);
@@ -116,7 +118,7 @@ async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
             assert!(!deleted.contains(id), "{id} is back");
             let before = known.insert(id.to_owned(), top.clone());
             assert!(before.is_none_or(|before| before == top), "{id}");
-            // every second one goes
+            // Delete every second message.
             if known.len() % 2 == 0 {
                 c.say(&format!("DELE {number}")).await;
                 deleted.insert(id.to_owned());
@@ -150,7 +152,8 @@ async fn an_address_has_a_bounded_number_of_connections() {
     }
 }
 
-/// A50: who says nothing, or takes nothing, is gone in time; the mailbox is free again, and nothing was deleted.
+/// A50: Clients that send nothing or read nothing time out. The lock is released, and nothing is
+/// deleted.
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_and_slow_clients_are_gone_in_time() {
     let short = Duration::from_millis(700);
@@ -182,7 +185,7 @@ async fn silent_and_slow_clients_are_gone_in_time() {
     assert!(again.say("STAT").await.starts_with("+OK 1 "));
 }
 
-/// A4 and A29: unknown names and wrong passwords get the same words.
+/// A4 and A29: Unknown users and wrong passwords get identical responses.
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_to_sign_ons_tell_no_names() {
     let server = Server::start().await;

@@ -1,4 +1,4 @@
-//! The guide's tables are the program's. `UPDATE_GUIDE=1` writes them anew.
+//! Checks that the tables in the guide match the code. `UPDATE_GUIDE=1` regenerates them.
 
 use std::{fs, path::Path};
 

@@ -1,4 +1,4 @@
-//! Whole sessions over the wire, on a real store, directory and sign-on.
+//! Complete sessions over a socket against a real store, directory and authenticator.
 
 use std::time::{Duration, Instant};
 
@@ -31,7 +31,7 @@ async fn mail_is_listed_read_and_deleted_at_quit_and_keeps_its_unique_ids() {
     assert_eq!(c.end().await, "");
     assert_eq!(server.uids(server.ada).await, [2, 3]);
 
-    // at once, without [IN-USE]
+    // An immediate second login succeeds without `[IN-USE]`.
     let mut c = server.sign_on("ada").await;
     let again = c.lines("UIDL").await;
     let tail = |line: &String| line.split_once(' ').unwrap().1.to_owned();
@@ -90,12 +90,13 @@ async fn stls_leads_to_tls_and_sasl_takes_an_initial_response_or_none() {
     assert_eq!(c.say(&STANDARD.encode("wrong")).await, "-ERR [AUTH] sign-on failed");
     assert!(c.say("AUTH PLAIN =").await.starts_with("-ERR"));
     assert!(c.say("AUTH PLAIN !!").await.starts_with("-ERR no base64"));
-    // the fifth closes
+    // The fifth failed login closes the connection.
     assert!(c.say("AUTH X-UNKNOWN").await.starts_with("-ERR"));
     assert_eq!(c.end().await, "");
 }
 
-/// RFC 1939 §4: exclusive, on all nodes; RFC 2449 §8.1.2: the client learns why.
+/// The lock is exclusive across all nodes (RFC 1939 §4), and the client is told why its login
+/// failed (RFC 2449 §8.1.2).
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mailbox_has_one_session_in_the_whole_cluster() {
     let server = Server::start().await;
@@ -107,7 +108,7 @@ async fn a_mailbox_has_one_session_in_the_whole_cluster() {
         assert!(second.sign_on("bob").await.starts_with("+OK"), "others are not concerned");
         second.say("QUIT").await;
     }
-    // given back by QUIT before its answer, and by a connection that breaks
+    // QUIT releases the lock before its response is sent, and a dropped connection releases it too.
     assert!(first.say("QUIT").await.starts_with("+OK"));
     let mut second = server.connect_to(other).await;
     assert!(second.sign_on("ada").await.starts_with("+OK"));
@@ -129,7 +130,7 @@ async fn a_lock_outlives_neither_its_node_nor_its_term_and_is_renewed_meanwhile(
     let server = Server::with(Waits::STANDARD, terms).await;
     let mut updates = server.directory.updates();
     let mut held = server.sign_on("ada").await;
-    // one of them is the lock itself
+    // The first counted update is the acquisition of the lock.
     let begin = Instant::now();
     let mut renewals = 0;
     while renewals < 3 || begin.elapsed() < terms.expires {
@@ -142,7 +143,8 @@ async fn a_lock_outlives_neither_its_node_nor_its_term_and_is_renewed_meanwhile(
     assert!(held.say("NOOP").await.starts_with("+OK"));
     held.say("QUIT").await;
 
-    // what a node that died left behind: taken over at once by the same node, after its term by others
+    // A lock left by a failed node is reclaimed immediately by the same node, and by other nodes
+    // after it expires.
     server.leave_lock(server.ada, "mail.example.test", Duration::from_secs(3600)).await;
     let mut again = server.sign_on("ada").await;
     again.say("QUIT").await;

@@ -1,5 +1,5 @@
-//! A server in this process on a real store, directory and sign-on, and a client that speaks lines.
-#![allow(dead_code, unreachable_pub, clippy::unwrap_used)] // each test file uses its part
+//! An in-process server with a real store, directory and authenticator, and a line-based client.
+#![allow(dead_code, unreachable_pub, clippy::unwrap_used)] // Each test file uses only part of this module.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 pub const HOST: &str = "mail.example.test";
 pub const PASSWORD: &str = "correct horse";
-/// Longer than anything takes here.
+/// A timeout that is longer than any operation in these tests.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct Server {
@@ -166,7 +166,7 @@ impl Server {
         self.directory.change(actor(), change).await.unwrap();
     }
 
-    /// A message into the INBOX, as SMTP delivers it.
+    /// Delivers a message to the INBOX in the same way as SMTP.
     pub async fn deliver(&self, mailbox: MailboxId, message: &[u8]) {
         let request = Request::Deliver {
             envelope: Envelope {
@@ -184,7 +184,7 @@ impl Server {
         assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
     }
 
-    /// Uids in the INBOX.
+    /// Returns the UIDs in the INBOX.
     pub async fn uids(&self, mailbox: MailboxId) -> Vec<u32> {
         let request = Request::Folder { mailbox, name: "INBOX".into() };
         let Response::Folder(folder) = self.stores.request(request).await.unwrap() else {
@@ -197,7 +197,7 @@ impl Server {
         }
     }
 
-    /// A lock as a session of `host` would have it.
+    /// Writes a lock entry as a session on `host` would.
     pub async fn leave_lock(&self, mailbox: MailboxId, host: &str, term: Duration) {
         let change = Change::PutEphemeral {
             space: "pop3".into(),
@@ -209,7 +209,8 @@ impl Server {
         self.directory.change(actor(), change).await.unwrap();
     }
 
-    /// Another node, as far as sign-on and locks are concerned: same directory, same mailboxes.
+    /// Starts a second listener that acts as another node for logins and locks. It shares the
+    /// directory and the mailboxes.
     pub async fn second_node(&self, host: &str) -> SocketAddr {
         let services = Services {
             directory: self.directory.clone(),
@@ -250,7 +251,7 @@ impl Server {
         client
     }
 
-    /// Goes on under TLS after STLS was answered.
+    /// Performs the TLS handshake after STLS has succeeded.
     pub async fn upgrade(&self, client: Client) -> Client {
         let name = ServerName::try_from(HOST).unwrap();
         let stream = self.connector.connect(name, client.stream).await.unwrap();
@@ -283,7 +284,7 @@ impl Client {
         self.stream.flush().await.unwrap();
     }
 
-    /// The next line without CRLF; `None` at the end of the connection.
+    /// Returns the next line without its CRLF, or `None` when the connection is closed.
     pub async fn line(&mut self) -> Option<String> {
         loop {
             if let Some(at) = self.buffer.windows(2).position(|pair| pair == b"\r\n") {
@@ -299,13 +300,13 @@ impl Client {
         }
     }
 
-    /// Sends a line and reads one.
+    /// Sends a command and reads a single-line response.
     pub async fn say(&mut self, line: &str) -> String {
         self.send(format!("{line}\r\n").as_bytes()).await;
         self.line().await.unwrap_or_default()
     }
 
-    /// Sends a line and reads an answer of many lines, without its end.
+    /// Sends a command and reads a multi-line response, without its terminator.
     pub async fn lines(&mut self, line: &str) -> Vec<String> {
         let mut all = vec![self.say(line).await];
         if all[0].starts_with("+OK") {
@@ -325,7 +326,7 @@ impl Client {
         self.say(&format!("PASS {PASSWORD}")).await
     }
 
-    /// Reads to the end of the connection.
+    /// Reads until the connection is closed.
     pub async fn end(&mut self) -> String {
         let mut all = String::new();
         while let Some(line) = self.line().await {

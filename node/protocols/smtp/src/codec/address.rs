@@ -1,35 +1,36 @@
-//! Mailbox addresses of the envelope (RFC 5321 §4.1.2, RFC 6531 §3.3).
+//! Envelope addresses (RFC 5321 §4.1.2, RFC 6531 §3.3).
 
 use std::{fmt, net::IpAddr};
 
 use hickory_resolver::proto::rr::Name;
 
-/// Longest domain in bytes (RFC 5321 §4.5.3.1.2).
+/// Maximum length of a domain in bytes (RFC 5321 §4.5.3.1.2).
 pub(super) const MAX_DOMAIN: usize = 255;
-/// Longest path in bytes without the angle brackets (RFC 5321 §4.5.3.1.3). The local part has no limit of its own: senders
-/// that write the recipient or a key into it go far beyond 64 bytes (§4.5.3.1 asks for no limits where that is possible).
+/// Maximum length of a path in bytes, without the angle brackets (RFC 5321 §4.5.3.1.3). The local
+/// part has no separate limit, because senders that encode the recipient or a key in it far exceed
+/// 64 bytes, and §4.5.3.1 recommends avoiding limits where possible.
 const MAX_PATH: usize = 254;
 
-/// Local part and domain of an envelope address.
+/// The local part and domain of an envelope address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Address {
     local: String,
     domain: String,
 }
 
-/// A path as it was given.
+/// A forward-path or reverse-path as the client sent it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Path {
-    /// The address.
     pub address: Address,
-    /// Characters beyond ASCII were used, so SMTPUTF8 must have been asked for.
+    /// The path contains non-ASCII characters and therefore requires the SMTPUTF8 parameter.
     pub international: bool,
-    /// There was no domain, and the address has none until the session completes it.
+    /// The path has no domain. The address has an empty domain until the session qualifies it.
     pub bare: bool,
 }
 
 impl Path {
-    /// Reads an address as it stands in MAIL and RCPT, where devices and scripts leave out the domain.
+    /// Parses the address of a MAIL or RCPT command. The domain is optional, because devices and
+    /// scripts omit it.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let bare = || {
             let fits = (1..=MAX_PATH).contains(&text.len()) && is_dot_string(text);
@@ -41,9 +42,11 @@ impl Path {
 }
 
 impl Address {
-    /// Reads `local@domain` without angle brackets. Source routes, control characters and lengths above the limits
-    /// are refused. The domain becomes lower case and A-labels, a quoted local part loses its quotes if it can. Dots that should have
-    /// quotes around them, as in `ken..sato` and `ken.`, stay without: there are mailboxes of such names, and they are written so.
+    /// Parses `local@domain` without angle brackets, rejecting source routes, control characters
+    /// and overlong addresses. The domain is converted to lower-case A-labels, and unnecessary
+    /// quotes are removed from the local part. Local parts whose dots would require quoting, such
+    /// as `ken..sato` and `ken.`, stay unquoted, because such mailboxes exist and are written that
+    /// way.
     pub fn parse(text: &str) -> Option<Path> {
         let is_text = |c: char| !c.is_control() && c != char::REPLACEMENT_CHARACTER;
         if text.len() > MAX_PATH || !text.chars().all(is_text) {
@@ -51,7 +54,7 @@ impl Address {
         }
         let (local, rest) = local_part(text)?;
         let domain = domain(rest.strip_prefix('@')?)?;
-        // A-labels are longer than what they stand for
+        // Conversion to A-labels can make the domain longer.
         if local.len() + 1 + domain.len() > MAX_PATH {
             return None;
         }
@@ -59,27 +62,28 @@ impl Address {
         Some(Path { address, international: !text.is_ascii(), bare: false })
     }
 
-    /// The local part as it stands in a path, quoted if it must be.
+    /// Returns the local part as it appears in a path, quoted if necessary.
     pub fn local(&self) -> &str {
         &self.local
     }
 
-    /// The domain: lower case A-labels, or an address literal in brackets.
+    /// Returns the domain as lower-case A-labels, or as an address literal in brackets.
     pub fn domain(&self) -> &str {
         &self.domain
     }
 
-    /// Whether the local part needs quotes. No account or alias has such a name.
+    /// Returns whether the local part is quoted. No account or alias has such a name.
     pub fn is_quoted(&self) -> bool {
         self.local.starts_with('"')
     }
 
-    /// Whether the local part is as the grammar of RFC 5321 §4.1.2 has it.
+    /// Returns whether the local part conforms to the grammar of RFC 5321 §4.1.2.
     pub fn is_strict(&self) -> bool {
         self.is_quoted() || is_dot_string(&self.local)
     }
 
-    /// The address with quotes around dots that need them: for programs that take nothing else.
+    /// Returns the address with the local part quoted if its dots require it, for parsers that
+    /// accept only the strict syntax.
     pub fn strict(&self) -> String {
         if self.is_strict() {
             self.to_string()
@@ -88,17 +92,18 @@ impl Address {
         }
     }
 
-    /// Whether the next hop must know SMTPUTF8.
+    /// Returns whether the next hop must support SMTPUTF8.
     pub fn needs_utf8(&self) -> bool {
         !self.local.is_ascii()
     }
 
-    /// Postmaster without a domain (RFC 5321 §4.5.1), at this domain.
+    /// Returns the postmaster address at `domain`, which an unqualified `Postmaster` stands for
+    /// (RFC 5321 §4.5.1).
     pub fn postmaster(domain: &str) -> Self {
         Self { local: "postmaster".to_owned(), domain: domain.to_owned() }
     }
 
-    /// The address of an address literal, if the domain is one.
+    /// Returns the IP address if the domain is an address literal.
     pub fn literal(&self) -> Option<IpAddr> {
         literal(&self.domain)
     }
@@ -110,7 +115,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// The local part at the start of `text`, and the rest.
+/// Parses the local part at the start of `text` and returns it with the remaining input.
 fn local_part(text: &str) -> Option<(String, &str)> {
     let (local, rest) = if let Some(quoted) = text.strip_prefix('"') {
         quoted_string(quoted)?
@@ -124,7 +129,8 @@ fn local_part(text: &str) -> Option<(String, &str)> {
     local.contains(|c| c != '.').then_some((local, rest))
 }
 
-/// What follows an opening quote: the local part in its simplest form, and the rest.
+/// Parses the text after an opening quote. Returns the local part in canonical form and the
+/// remaining input.
 fn quoted_string(text: &str) -> Option<(String, &str)> {
     let mut content = String::new();
     let mut chars = text.char_indices();
@@ -169,14 +175,15 @@ fn domain(text: &str) -> Option<String> {
     let ascii = if text.is_ascii() {
         text.to_ascii_lowercase()
     } else {
-        // IDNA (RFC 5891): a look-alike of a domain of ours becomes a different A-label
+        // IDNA (RFC 5891) maps a homograph of a local domain to a different A-label.
         let name = Name::from_utf8(text).ok()?;
         name.to_ascii().trim_end_matches('.').to_ascii_lowercase()
     };
     is_domain(&ascii).then_some(ascii)
 }
 
-/// Labels of letters, digits, hyphens and underscores (seen in the wild), at most 63 bytes each.
+/// Returns whether `text` consists of labels of at most 63 bytes that contain only letters, digits,
+/// hyphens and underscores. Underscores occur in practice.
 pub(super) fn is_domain(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -187,7 +194,7 @@ pub(super) fn is_domain(text: &str) -> bool {
     (1..=MAX_DOMAIN).contains(&text.len()) && text.split('.').all(is_label)
 }
 
-/// `[192.0.2.1]` or `[IPv6:2001:db8::1]` (RFC 5321 §4.1.3).
+/// Parses an address literal such as `[192.0.2.1]` or `[IPv6:2001:db8::1]` (RFC 5321 §4.1.3).
 fn literal(text: &str) -> Option<IpAddr> {
     let inner = text.strip_prefix('[')?.strip_suffix(']')?;
     match inner.get(..5) {

@@ -1,4 +1,4 @@
-//! Commands (RFC 5321 §4.1, RFC 3030, RFC 3207, RFC 4954).
+//! SMTP commands (RFC 5321 §4.1, RFC 3030, RFC 3207, RFC 4954).
 
 use std::fmt;
 
@@ -10,8 +10,9 @@ use super::{
     parameter::{MailParameters, RcptParameters},
 };
 
-/// What a client calls itself. Should be a domain or an address literal and often is something else: `My Scanner`, a name in Latin-1,
-/// nothing. It is only shown, so characters that could break a header or a log line are replaced.
+/// The argument of HELO or EHLO. It should be a domain or an address literal, but clients also send
+/// `My Scanner`, Latin-1 text or nothing. The name is only displayed, so characters that could
+/// corrupt a header field or a log line are replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeloName(String);
 
@@ -33,41 +34,40 @@ impl fmt::Display for HeloName {
     }
 }
 
-/// MAIL.
+/// The arguments of MAIL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MailFrom {
-    /// The sender; `None` is the null sender. One without a domain is [`Path::bare`] until the session fills it in.
+    /// The reverse-path, or `None` for the null sender. A path without a domain is
+    /// [`Path::unqualified`] until the session qualifies it.
     pub path: Option<Path>,
-    /// Parameters.
     pub parameters: MailParameters,
 }
 
-/// RCPT.
+/// The arguments of RCPT.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RcptTo {
-    /// The recipient. `<Postmaster>` has an empty domain until the session fills it in.
+    /// The forward-path. `<Postmaster>` has an empty domain until the session qualifies it.
     pub path: Path,
-    /// `<Postmaster>` without a domain (RFC 5321 §4.5.1).
+    /// The recipient is `<Postmaster>` without a domain (RFC 5321 §4.5.1).
     pub bare_postmaster: bool,
-    /// Parameters.
     pub parameters: RcptParameters,
 }
 
-/// BDAT (RFC 3030 §2).
+/// The arguments of BDAT (RFC 3030 §2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Octets that follow the line.
+    /// The number of octets that follow the command line.
     pub size: u64,
-    /// The message ends with it.
+    /// This chunk ends the message.
     pub last: bool,
 }
 
-/// AUTH (RFC 4954 §4).
+/// The arguments of AUTH (RFC 4954 §4).
 #[derive(Clone, PartialEq, Eq)]
 pub struct Auth {
-    /// Mechanism name, upper case.
+    /// The SASL mechanism name in upper case.
     pub mechanism: String,
-    /// Initial response, decoded.
+    /// The decoded initial response.
     pub initial: Option<Vec<u8>>,
 }
 
@@ -77,45 +77,31 @@ impl fmt::Debug for Auth {
     }
 }
 
-/// A command.
+/// A parsed SMTP command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// HELO.
     Helo(HeloName),
-    /// EHLO.
     Ehlo(HeloName),
-    /// MAIL.
     MailFrom(MailFrom),
-    /// RCPT.
     RcptTo(RcptTo),
-    /// DATA.
     Data,
-    /// BDAT.
     Bdat(Chunk),
-    /// RSET.
     Rset,
-    /// NOOP.
     Noop,
-    /// QUIT.
     Quit,
     /// ETRN with its domain (RFC 1985).
     Etrn(String),
-    /// VRFY.
     Vrfy,
-    /// EXPN.
     Expn,
-    /// HELP.
     Help,
-    /// STARTTLS.
     StartTls,
-    /// AUTH.
     Auth(Auth),
 }
 
 impl Command {
-    /// Reads one line without its CRLF. The error is the reply that it deserves.
+    /// Parses a command line without its CRLF. The error contains the reply to send.
     pub fn parse(line: &[u8]) -> Result<Self, Refused> {
-        // what is not UTF-8 becomes a character that no address has
+        // Invalid UTF-8 becomes the replacement character, which no address may contain.
         let line = String::from_utf8_lossy(line);
         let line = line.trim_matches([' ', '\t']);
         let (verb, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
@@ -170,7 +156,8 @@ fn rcpt_to(rest: &str) -> Result<Command, Refused> {
     Ok(Command::RcptTo(RcptTo { path, bare_postmaster, parameters }))
 }
 
-/// What follows `FROM:` or `TO:`. Spaces around the colon are wrong and common, and some leave it out.
+/// Returns the text after `FROM:` or `TO:`. Spaces around the colon are invalid but common, and
+/// some clients omit the colon.
 fn keyword<'a>(text: &'a str, keyword: &str) -> Result<&'a str, Reply> {
     match text.split_at_checked(keyword.len()) {
         Some((head, rest))
@@ -183,8 +170,9 @@ fn keyword<'a>(text: &'a str, keyword: &str) -> Result<&'a str, Reply> {
     }
 }
 
-/// The address and the parameters behind it. It should stand in angle brackets, alone; devices send it without them, or as a person
-/// typed it into their settings: `Scanner <scan@example.com>`, with further brackets around that or not.
+/// Splits the argument into the address and the parameters. The address should stand alone in angle
+/// brackets, but devices also send it without brackets, or as it was typed into their settings:
+/// `Scanner <scan@example.com>`, optionally inside another pair of brackets.
 fn path(text: &str) -> Option<(&str, &str)> {
     let inner = text.strip_prefix('<').unwrap_or(text);
     let is_name =
@@ -203,7 +191,7 @@ fn path(text: &str) -> Option<(&str, &str)> {
     (!path.is_empty() && !path.contains(['<', '>'])).then_some((path, rest))
 }
 
-/// What is between angle brackets, and what follows.
+/// Returns the text between the angle brackets and the remaining input.
 fn angle(text: &str) -> Option<(&str, &str)> {
     let inner = text.strip_prefix('<')?;
     let (mut quoted, mut escaped) = (false, false);
@@ -238,7 +226,7 @@ fn auth(rest: &str) -> Result<Command, Reply> {
         Some((mechanism, initial)) => (mechanism, Some(decode_sasl(initial.trim())?)),
         None => (rest, None),
     };
-    // RFC 4422 §3.1
+    // RFC 4422 §3.1 defines the syntax of mechanism names.
     let allowed = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
     if !(1..=20).contains(&mechanism.len()) || !mechanism.bytes().all(allowed) {
         return Err(Reply::SyntaxError);
@@ -246,7 +234,7 @@ fn auth(rest: &str) -> Result<Command, Reply> {
     Ok(Command::Auth(Auth { mechanism: mechanism.to_ascii_uppercase(), initial }))
 }
 
-/// Decodes a SASL message; `=` is the empty one (RFC 4954 §4).
+/// Decodes a SASL message. `=` denotes the empty message (RFC 4954 §4).
 pub(crate) fn decode_sasl(text: &str) -> Result<Vec<u8>, Reply> {
     match text {
         "=" => Ok(Vec::new()),

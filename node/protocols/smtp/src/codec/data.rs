@@ -1,25 +1,27 @@
-//! Message data: DATA with dot-stuffing (RFC 5321 §4.5.2), BDAT by count (RFC 3030).
+//! Message data: DATA with dot-stuffing (RFC 5321 §4.5.2) and BDAT with an octet count (RFC 3030).
 //!
-//! CRLF.CRLF alone ends DATA, and its count alone ends BDAT. Whatever else was meant as the end of a line becomes CRLF before anybody
-//! looks at the text: all who read it later, here and elsewhere, see the same lines, and no two servers can disagree on where it ends.
+//! Only CRLF.CRLF ends DATA, and only the octet count ends BDAT. Every other line ending is
+//! normalised to CRLF before the message is processed. All later readers, local or remote,
+//! therefore see the same lines, and no two servers can disagree on where the message ends.
 
-/// What is wrong with a message.
+/// The reason why message data is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// A NUL.
+    /// The message contains a NUL byte.
     Nul,
-    /// Larger than the limit.
+    /// The message exceeds the size limit.
     TooLarge,
-    /// Given up by the receiver.
+    /// The server discarded the message for lack of memory.
     NoMemory,
 }
 
-/// Keeps the bytes of a message, with CRLF at the end of each line.
+/// Accumulates a message and normalises its line endings to CRLF.
 #[derive(Debug)]
 struct Text {
     bytes: Vec<u8>,
     max: u64,
-    /// CRs that came last: with an LF behind them they are one line end, as programs write it that translate line ends twice.
+    /// The number of trailing CRs not yet appended. If an LF follows, they form a single line
+    /// ending, as produced by clients that convert line endings twice.
     returns: usize,
     flaw: Option<Flaw>,
 }
@@ -43,7 +45,7 @@ impl Text {
         }
     }
 
-    /// CRs without an LF are line ends, each of them.
+    /// Appends one line ending for each pending CR that no LF followed.
     fn end_returns(&mut self) {
         while self.returns > 0 && self.flaw.is_none() {
             self.returns -= 1;
@@ -52,7 +54,7 @@ impl Text {
         self.returns = 0;
     }
 
-    /// A CR, an LF or a NUL.
+    /// Processes a CR, LF or NUL byte.
     fn push(&mut self, byte: u8) {
         match byte {
             b'\r' => self.returns += 1,
@@ -67,7 +69,7 @@ impl Text {
         }
     }
 
-    /// A run of bytes without CR, LF and NUL.
+    /// Appends a run of bytes that contains no CR, LF or NUL.
     fn push_plain(&mut self, run: &[u8]) {
         if self.returns > 0 {
             self.end_returns();
@@ -75,7 +77,7 @@ impl Text {
         self.keep(run);
     }
 
-    /// The message; a missing last CRLF is added.
+    /// Returns the message, adding the final CRLF if it is missing.
     fn finish(mut self) -> Result<Vec<u8>, Flaw> {
         self.end_returns();
         if let Some(flaw) = self.flaw {
@@ -88,46 +90,48 @@ impl Text {
     }
 }
 
-/// Bytes up to the next one that matters.
+/// Returns the number of bytes before the next CR, LF or NUL.
 fn plain(input: &[u8]) -> usize {
     input.iter().position(|b| matches!(b, b'\r' | b'\n' | 0)).unwrap_or(input.len())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum At {
-    /// Behind a CRLF, or at the very start.
+    /// After a CRLF, or at the start of the data.
     LineStart,
-    /// Behind a dot at the start of a line.
+    /// After a dot at the start of a line.
     Dot,
-    /// Behind a dot and a CR at the start of a line.
+    /// After a dot and a CR at the start of a line.
     DotCr,
-    /// Behind an LF without CR.
+    /// After a bare LF.
     BareStart,
-    /// Behind a dot behind an LF without CR.
+    /// After a dot that follows a bare LF.
     BareDot,
-    /// Anywhere else.
+    /// Any other position.
     Inside,
 }
 
-/// Takes the data that follows DATA until the CRLF.CRLF.
+/// Reads the data that follows DATA, up to CRLF.CRLF.
 #[derive(Debug)]
 pub struct DataReader {
     text: Text,
     at: At,
-    /// The last bytes that came.
+    /// The most recently received bytes.
     tail: Vec<u8>,
 }
 
-/// Bytes of an end of data as clients write it that take another line end for CRLF, with the byte before it.
+/// The number of bytes needed to recognise an end-of-data sequence with non-standard line endings,
+/// including the preceding byte.
 const TAIL: usize = 6;
 
 impl DataReader {
-    /// A message of at most `max` bytes.
+    /// Creates a reader for a message of at most `max` bytes.
     pub fn new(max: u64) -> Self {
         Self { text: Text::new(max), at: At::LineStart, tail: b"\r\n".to_vec() }
     }
 
-    /// Takes bytes: how many of them, and whether the message has ended with the last one taken.
+    /// Consumes input. Returns the number of bytes consumed and whether the last of them ended the
+    /// message.
     pub fn feed(&mut self, input: &[u8]) -> (usize, bool) {
         let mut rest = input;
         while let Some((&byte, tail)) = rest.split_first() {
@@ -136,7 +140,8 @@ impl DataReader {
                 (At::Dot, b'\r') => self.at = At::DotCr,
                 (At::DotCr, b'\n') => return (input.len() - tail.len(), true),
                 (At::DotCr, _) => {
-                    // `.CR` and no LF: a line with a dot that ends in another way
+                    // `.CR` without LF is a line that consists of a dot and has a non-standard line
+                    // ending.
                     self.text.push_plain(b".");
                     self.text.push(b'\r');
                     self.at = At::Inside;
@@ -149,7 +154,8 @@ impl DataReader {
                 }
                 (At::BareStart, b'.') => self.at = At::BareDot,
                 (At::BareDot, _) => {
-                    // one of two dots was put there for the line; one alone was not, by a client for which this is no line
+                    // The first of two dots is dot-stuffing. A single dot is data from a client
+                    // that does not treat a bare LF as a line ending.
                     self.text.push_plain(b".");
                     self.at = At::Inside;
                     if byte != b'.' {
@@ -183,8 +189,8 @@ impl DataReader {
         self.tail.drain(..self.tail.len().saturating_sub(TAIL));
     }
 
-    /// Whether the last line is a dot, and does not end the data only because its line ends are others than CRLF: a client that sends
-    /// nothing more waits for the answer.
+    /// Returns whether the last line is a dot that fails to end the data only because its line
+    /// endings are not CRLF. If the client sends nothing more, it is waiting for the reply.
     pub fn seems_ended(&self) -> bool {
         let is_end = |byte: &u8| matches!(byte, b'\r' | b'\n');
         let line = self.tail.iter().rposition(|byte| !is_end(byte)).unwrap_or(0);
@@ -193,28 +199,28 @@ impl DataReader {
             && line.checked_sub(1).and_then(|at| self.tail.get(at)).is_some_and(is_end)
     }
 
-    /// Something is wrong with the message already; it is read to its end all the same.
+    /// Returns the error detected so far. The data is still read to its end.
     pub fn flaw(&self) -> Option<Flaw> {
         self.text.flaw
     }
 
-    /// Bytes held in memory.
+    /// Returns the number of bytes held in memory.
     pub fn held(&self) -> usize {
         self.text.bytes.len()
     }
 
-    /// Gives up the bytes; the message is read to its end and dropped.
+    /// Frees the buffer. The rest of the message is read and discarded.
     pub fn drop_content(&mut self) {
         self.text.flawed(Flaw::NoMemory);
     }
 
-    /// The message without stuffing and end mark.
+    /// Returns the message without dot-stuffing and without the end-of-data sequence.
     pub fn finish(self) -> Result<Vec<u8>, Flaw> {
         self.text.finish()
     }
 }
 
-/// Takes the chunks that follow BDAT lines.
+/// Reads the chunks that follow BDAT commands.
 #[derive(Debug)]
 pub struct ChunkReader {
     text: Text,
@@ -222,17 +228,17 @@ pub struct ChunkReader {
 }
 
 impl ChunkReader {
-    /// A message of at most `max` bytes.
+    /// Creates a reader for a message of at most `max` bytes.
     pub fn new(max: u64) -> Self {
         Self { text: Text::new(max), left: 0 }
     }
 
-    /// A chunk of so many octets comes next.
+    /// Prepares for a chunk of `size` octets.
     pub fn expect(&mut self, size: u64) {
         self.left = size;
     }
 
-    /// Takes bytes: how many of them, and whether the chunk is complete.
+    /// Consumes input. Returns the number of bytes consumed and whether the chunk is complete.
     pub fn feed(&mut self, input: &[u8]) -> (usize, bool) {
         let take = usize::try_from(self.left).unwrap_or(usize::MAX).min(input.len());
         let mut rest = input.get(..take).unwrap_or_default();
@@ -249,22 +255,22 @@ impl ChunkReader {
         (take, self.left == 0)
     }
 
-    /// Something is wrong with the message already.
+    /// Returns the error detected so far.
     pub fn flaw(&self) -> Option<Flaw> {
         self.text.flaw
     }
 
-    /// Bytes held in memory.
+    /// Returns the number of bytes held in memory.
     pub fn held(&self) -> usize {
         self.text.bytes.len()
     }
 
-    /// Gives up the bytes; the chunks are read and dropped.
+    /// Frees the buffer. The remaining chunks are read and discarded.
     pub fn drop_content(&mut self) {
         self.text.flawed(Flaw::NoMemory);
     }
 
-    /// The message.
+    /// Returns the complete message.
     pub fn finish(self) -> Result<Vec<u8>, Flaw> {
         self.text.finish()
     }

@@ -1,24 +1,24 @@
-//! Lines that end with CRLF and nothing else.
+//! Reads command lines, which must end with CRLF.
 
-/// Why there is no line.
+/// The reason why a line cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineError {
-    /// CR without LF, or LF without CR.
+    /// The line contains a CR without LF or an LF without CR.
     Bare,
-    /// Longer than allowed.
+    /// The line exceeds the length limit.
     TooLong,
 }
 
-/// Cuts command lines out of a buffer. Remembers how far it has looked, so that bytes that trickle in are looked at
-/// once.
+/// Extracts command lines from a buffer. The reader remembers its scan position, so input that
+/// arrives slowly is scanned only once.
 #[derive(Debug, Default)]
 pub struct LineReader {
     seen: usize,
 }
 
 impl LineReader {
-    /// The next line without its CRLF, taken out of `buffer`; `None` if more bytes are needed. After an error the
-    /// connection cannot go on.
+    /// Removes the next line from `buffer` and returns it without its CRLF, or `None` if more input
+    /// is needed. The connection must be closed after an error.
     pub fn next(&mut self, buffer: &mut Vec<u8>, max: usize) -> Result<Option<Vec<u8>>, LineError> {
         let found = buffer.iter().skip(self.seen).position(|b| matches!(b, b'\r' | b'\n'));
         let Some(at) = found.map(|at| self.seen + at) else {

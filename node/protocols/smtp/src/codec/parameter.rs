@@ -1,21 +1,20 @@
-//! Parameters of MAIL and RCPT: SIZE, BODY, SMTPUTF8, AUTH, RET, ENVID, NOTIFY, ORCPT.
+//! Parameters of MAIL and RCPT: SIZE, BODY, SMTPUTF8, AUTH, RET, ENVID, NOTIFY and ORCPT.
 //!
-//! They help and are not needed. A value that cannot be used is left out and never costs the mail: many programs fill them with whatever
-//! stands in their settings.
+//! These parameters are optional. An unusable value is ignored and never causes a rejection,
+//! because many clients copy arbitrary settings into them.
 
 use super::{Address, Refused, Reply, decode_xtext};
 
-/// Longest MAIL or RCPT line in bytes: 512 (RFC 5321 §4.5.3.1.4) and what SIZE (26), BODY (16), SMTPUTF8 (10), AUTH (500),
-/// and DSN (500 each) add, rounded up.
+/// Maximum length of a MAIL or RCPT line in bytes: 512 (RFC 5321 §4.5.3.1.4) plus the allowances
+/// for SIZE (26), BODY (16), SMTPUTF8 (10), AUTH (500) and DSN (500 each), rounded up.
 pub const MAX_MAIL_LINE: usize = 2048;
 
-/// BODY of MAIL (RFC 6152).
+/// The BODY parameter of MAIL (RFC 6152).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BodyType {
     /// 7BIT, or not given.
     #[default]
     SevenBit,
-    /// 8BITMIME.
     EightBitMime,
 }
 
@@ -24,35 +23,35 @@ pub enum BodyType {
 pub struct MailParameters {
     /// SIZE (RFC 1870).
     pub size: Option<u64>,
-    /// BODY.
     pub body: BodyType,
     /// SMTPUTF8 (RFC 6531).
     pub utf8: bool,
     /// RET=FULL (RFC 3461 §4.3).
     pub return_full: bool,
-    /// ENVID, decoded (RFC 3461 §4.4).
+    /// The decoded ENVID (RFC 3461 §4.4).
     pub envelope_id: Option<String>,
 }
 
 /// Parameters of RCPT.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RcptParameters {
-    /// NOTIFY (RFC 3461 §4.1): bits 1 success, 2 failure, 4 delay; 0 never.
+    /// NOTIFY (RFC 3461 §4.1) as a bit set: 1 is SUCCESS, 2 is FAILURE and 4 is DELAY. The value 0
+    /// is NEVER.
     pub notify: u8,
-    /// ORCPT as `type;address`, decoded (RFC 3461 §4.2).
+    /// The decoded ORCPT as `type;address` (RFC 3461 §4.2).
     pub original: Option<String>,
 }
 
-/// Longest decoded ENVID (RFC 3461 §4.4).
+/// Maximum length of a decoded ENVID (RFC 3461 §4.4).
 const MAX_ENVID: usize = 100;
-/// Longest decoded ORCPT (RFC 3461 §4.2).
+/// Maximum length of a decoded ORCPT (RFC 3461 §4.2).
 const MAX_ORCPT: usize = 500;
-/// NOTIFY when nothing is said: failure and delay.
+/// The default for NOTIFY: FAILURE and DELAY.
 const DEFAULT_NOTIFY: u8 = 6;
-/// Longest name of a parameter that is repeated to who used it.
+/// Maximum length of a parameter name that is echoed in a reply.
 const MAX_SHOWN: usize = 40;
 
-/// Splits `NAME[=value]` words.
+/// Splits `text` into `NAME[=value]` pairs.
 fn pairs(text: &str) -> impl Iterator<Item = (String, &str)> {
     text.split([' ', '\t']).filter(|word| !word.is_empty()).map(|word| {
         let (name, value) = word.split_once('=').unwrap_or((word, ""));
@@ -60,14 +59,15 @@ fn pairs(text: &str) -> impl Iterator<Item = (String, &str)> {
     })
 }
 
-/// What was not offered may change what the message is, so that it cannot be left out.
+/// Rejects a parameter that the server did not advertise. It cannot be ignored, because it may
+/// change the meaning of the message.
 fn unknown(name: &str) -> Refused {
     let word = name.chars().filter(char::is_ascii_graphic).take(MAX_SHOWN).collect();
     Refused { reply: Reply::UnknownParameter, word: Some(word) }
 }
 
 impl MailParameters {
-    /// Reads what follows the path of MAIL.
+    /// Parses the text after the path of a MAIL command.
     pub fn parse(text: &str) -> Result<Self, Refused> {
         let mut parsed = Self::default();
         for (name, value) in pairs(text) {
@@ -75,7 +75,8 @@ impl MailParameters {
                 "SIZE" => parsed.size = size(value),
                 "BODY" => parsed.body = body_type(value)?,
                 "SMTPUTF8" => parsed.utf8 = true,
-                // Only noted by servers that trust the client (RFC 4954 §5); this one trusts nobody
+                // AUTH matters only to servers that trust the client (RFC 4954 §5), and this server
+                // trusts no client.
                 "AUTH" => {}
                 "RET" => parsed.return_full = value.eq_ignore_ascii_case("FULL"),
                 "ENVID" => parsed.envelope_id = plain(value, MAX_ENVID),
@@ -87,7 +88,7 @@ impl MailParameters {
 }
 
 impl RcptParameters {
-    /// Reads what follows the path of RCPT.
+    /// Parses the text after the path of a RCPT command.
     pub fn parse(text: &str) -> Result<Self, Refused> {
         let mut parsed = Self { notify: DEFAULT_NOTIFY, original: None };
         for (name, value) in pairs(text) {
@@ -127,7 +128,8 @@ fn notify(value: &str) -> Option<u8> {
     })
 }
 
-/// `type;xtext`. Only well-formed addresses are kept, because they are repeated to next hops and in reports.
+/// Parses an ORCPT value of the form `type;xtext`. Only well-formed addresses are kept, because
+/// they are passed to next hops and copied into DSNs.
 fn original(value: &str) -> Option<String> {
     let (kind, address) = value.split_once(';').unwrap_or(("rfc822", value));
     let is_atom = |b: u8| b.is_ascii_alphanumeric() || b == b'-';
@@ -139,7 +141,7 @@ fn original(value: &str) -> Option<String> {
     fits.then(|| format!("{kind};{address}"))
 }
 
-/// What xtext stands for, or the text itself where somebody did not encode it.
+/// Decodes xtext, or returns the value unchanged if the client did not encode it.
 fn plain(value: &str, max: usize) -> Option<String> {
     let as_given = || value.is_ascii().then(|| value.to_owned());
     decode_xtext(value).or_else(as_given).filter(|text| (1..=max).contains(&text.len()))

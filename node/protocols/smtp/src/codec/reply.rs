@@ -1,16 +1,18 @@
-//! The one table of replies.
+//! The table of SMTP replies.
 
 macro_rules! replies {
     ($($(#[doc = $doc:literal])+ $name:ident = $code:literal, $enhanced:literal, $text:literal;)*) => {
-        /// Everything that the server says, but for the greeting, the answer to EHLO and SASL challenges.
+        /// Every reply that the server sends, except for the greeting, the EHLO response and SASL
+        /// challenges.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Reply { $($(#[doc = $doc])+ $name,)* }
 
         impl Reply {
-            /// All replies, for tests and docs.
+            /// All replies, for tests and documentation.
             pub const ALL: &[Self] = &[$(Self::$name),*];
 
-            /// Reply code (RFC 5321 §4.2.3), enhanced status code (RFC 3463), text. Named nowhere else.
+            /// Returns the reply code (RFC 5321 §4.2.3), the enhanced status code (RFC 3463) and
+            /// the text. They are defined only in this table.
             pub const fn parts(self) -> (u16, &'static str, &'static str) {
                 match self { $(Self::$name => ($code, $enhanced, $text),)* }
             }
@@ -19,175 +21,180 @@ macro_rules! replies {
 }
 
 replies! {
-    /// Answer to HELP.
+    /// The reply to HELP.
     Help = 214, "2.0.0", "Posthouse, free software under AGPL-3.0-or-later; see RFC 5321 for the commands";
-    /// Answer to STARTTLS.
+    /// The reply to STARTTLS.
     ReadyForTls = 220, "2.0.0", "ready to start TLS";
-    /// Answer to QUIT.
+    /// The reply to QUIT.
     Bye = 221, "2.0.0", "bye";
-    /// Signed on.
+    /// Authentication succeeded.
     SignedOn = 235, "2.7.0", "signed on";
-    /// Done.
+    /// The command succeeded.
     Ok = 250, "2.0.0", "ok";
-    /// Sender noted.
+    /// The sender was accepted.
     SenderOk = 250, "2.1.0", "sender ok";
-    /// Recipient accepted.
+    /// The recipient was accepted.
     RecipientOk = 250, "2.1.5", "recipient ok";
-    /// The message is on disk at a majority.
+    /// A quorum has the message on disk.
     Accepted = 250, "2.0.0", "message accepted";
-    /// The same, but a mailbox is at the other end of a cut line: the spool has the message for it.
+    /// A quorum has the message on disk, but the store of a mailbox is unreachable, so its copy
+    /// waits in the spool.
     AcceptedWaiting = 250, "2.0.0", "message accepted; it waits here for a mailbox that cannot be reached at the moment";
-    /// Answer to ETRN.
+    /// The reply to ETRN.
     QueueStarted = 250, "2.0.0", "what waits for this domain is sent now";
-    /// A chunk that is not the last.
+    /// The reply to a BDAT chunk other than the last.
     ChunkOk = 250, "2.0.0", "chunk taken";
-    /// Answer to VRFY: strangers learn nothing.
+    /// The reply to VRFY, which discloses nothing about accounts.
     CannotVerify = 252, "2.5.0", "send a message and see";
-    /// Answer to DATA.
+    /// The reply to DATA.
     StartMail = 354, "", "end with <CRLF>.<CRLF>";
-    /// The server closes: it stops.
+    /// The server is shutting down and closes the connection.
     Stopping = 421, "4.3.2", "service is stopping";
-    /// The server closes: silence.
+    /// The client timed out, and the server closes the connection.
     TooSlow = 421, "4.4.2", "waited too long";
-    /// The server closes: connection limit.
+    /// The connection limit is reached, and the server closes the connection.
     TooManyConnections = 421, "4.7.0", "too many connections";
-    /// The server closes: connection limit of the user.
+    /// The per-user connection limit is reached, and the server closes the connection.
     TooManyOfUser = 421, "4.7.0", "too many connections of this user";
-    /// The server closes: error limit.
+    /// The error limit is reached, and the server closes the connection.
     TooManyErrors = 421, "4.7.0", "too many errors";
-    /// The server closes: unknown recipients.
+    /// The limit on unknown recipients is reached, and the server closes the connection.
     TooManyUnknown = 421, "4.7.0", "too many unknown recipients";
-    /// The server closes: commands limit.
+    /// The command limit is reached, and the server closes the connection.
     TooManyCommands = 421, "4.7.0", "too many commands without a message";
-    /// The server closes: whoever signed on may not go on.
+    /// The authenticated account was disabled, and the server closes the connection.
     AccountOver = 421, "4.7.0", "the account is no longer enabled";
-    /// The server closes: what was signed on with does not hold any more.
+    /// The session's credentials or rights were revoked, and the server closes the connection.
     SignOnOver = 421, "4.7.0", "the password or the rights of the account were changed, sign on anew";
-    /// The virus scanner is down or slow.
+    /// The virus scanner is unavailable or too slow.
     ScannerAway = 451, "4.7.1", "mail cannot be checked for viruses at the moment, try again later";
-    /// Judging has not come to an end in its time.
+    /// Content filtering timed out.
     NotJudged = 451, "4.7.1", "this message could not be checked in time, try again later";
-    /// The server that has the other recipients of a domain is down.
+    /// The other server of a split domain did not answer the recipient callout.
     ElsewhereAway = 451, "4.4.1", "the server that may have this address does not answer at the moment, try again";
-    /// The limit of recipients outside.
+    /// The user has reached the limit on external recipients.
     TooManyOutside = 451, "4.7.1", "you have written to too many recipients outside: try again later, or ask your administrator";
-    /// No majority, no leader, a failed disk.
+    /// The store has no quorum or no leader, or a disk has failed.
     StoreUnavailable = 451, "4.3.0", "mail storage is not available at the moment, try again";
     /// The disk is full.
     DiskFull = 452, "4.3.1", "the disk is full or does not work, try again later";
-    /// A user has as many messages held as one may.
+    /// The user has reached the limit on held messages.
     TooManyHeld = 452, "4.3.1", "too many of your messages wait to be sent later";
-    /// Too many messages are being received at this moment.
+    /// The memory budget for incoming messages is exhausted.
     NoMemory = 452, "4.3.1", "too many messages at the moment, try again";
-    /// Recipient limit.
+    /// The transaction has reached the recipient limit.
     TooManyRecipients = 452, "4.5.3", "too many recipients, send the rest in another transaction";
-    /// The directory is away.
+    /// The directory is unavailable.
     SignOnUnavailable = 454, "4.7.0", "sign-on is not available at the moment, try again later";
-    /// No certificate.
+    /// The server has no certificate.
     TlsUnavailable = 454, "4.7.0", "TLS is not available";
-    /// ETRN for a domain that has no other server.
+    /// ETRN named a domain that is not routed to another server.
     NotKeptHere = 459, "4.7.1", "mail for this domain is not kept for another server here";
-    /// Not a command.
+    /// The command is not recognised.
     UnknownCommand = 500, "5.5.2", "command not recognised";
-    /// Command line limit.
+    /// The command line exceeds the length limit.
     LineTooLong = 500, "5.5.6", "line too long";
-    /// Arguments that cannot be read.
+    /// The arguments cannot be parsed.
     SyntaxError = 501, "5.5.4", "syntax error in arguments";
-    /// An address without a domain, where none can be filled in.
+    /// The address has no domain, and no default domain applies.
     NoDomain = 501, "5.1.3", "the address needs a domain, as in name@example.com";
-    /// MAIL FROM path.
+    /// The MAIL FROM path is invalid.
     BadSender = 501, "5.1.7", "syntax error in sender address";
-    /// RCPT TO path, source routes too.
+    /// The RCPT TO path is invalid or contains a source route.
     BadRecipient = 501, "5.1.3", "syntax error in recipient address";
-    /// Malformed SASL message.
+    /// The SASL message is malformed.
     SaslMalformed = 501, "5.5.2", "malformed sign-on";
-    /// `*` in a SASL exchange.
+    /// The client cancelled the SASL exchange with `*`.
     SaslCancelled = 501, "5.7.0", "sign-on cancelled";
-    /// Known and not offered.
+    /// The command is recognised but not offered.
     NotImplemented = 502, "5.5.1", "command not implemented";
-    /// Order of commands.
+    /// The command is out of sequence.
     BadSequence = 503, "5.5.1", "command out of order";
-    /// Something was sent behind STARTTLS without waiting.
+    /// The client sent data after STARTTLS without waiting for the reply.
     PipelinedTls = 503, "5.5.1", "nothing may follow STARTTLS before the answer";
-    /// SASL mechanism.
+    /// The SASL mechanism is not available.
     UnknownMechanism = 504, "5.5.4", "mechanism not available, or not without TLS";
-    /// A bare CR or LF in a command.
+    /// A command contains a bare CR or LF.
     BareLineEnding = 521, "5.5.2", "lines end with CR LF";
-    /// Sign-on needed.
+    /// The command requires authentication.
     SignOnRequired = 530, "5.7.0", "sign on first";
-    /// TLS needed.
+    /// The command requires TLS.
     TlsRequired = 530, "5.7.0", "STARTTLS first";
-    /// Wrong name or password, or any other cause: not told apart.
+    /// Authentication failed. The reply does not distinguish a wrong name, a wrong password and
+    /// other causes.
     SignOnFailed = 535, "5.7.8", "sign-on failed";
-    /// The password is right, and must be changed.
+    /// The password is correct but must be changed.
     PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it on the web pages first";
-    /// Unknown recipient.
+    /// The recipient is unknown.
     NoSuchMailbox = 550, "5.1.1", "no such mailbox";
-    /// The policy for those who left refuses their mail.
+    /// The leaver policy rejects mail for this recipient.
     HasLeft = 550, "5.1.6", "this person has left, mail is no longer taken";
-    /// The domain of From wants mail refused that it has neither sent nor signed.
+    /// The message failed DMARC, and the policy of the From domain is to reject it.
     NotFromThere = 550, "5.7.1", "this domain wants mail refused that it has neither sent nor signed";
-    /// The rating reaches the limit for refusing.
+    /// The spam score reached the rejection threshold.
     LooksLikeSpam = 550, "5.7.1", "this looks like spam; if it is none, write to postmaster here";
-    /// A list or a rule of the administrator.
+    /// A block list or an administrator's rule rejected the message.
     NotWanted = 550, "5.7.1", "mail of this sender is not wanted here; write to postmaster if that is wrong";
-    /// A virus scanner has found something.
+    /// A virus scanner reported a virus.
     HasVirus = 550, "5.7.1", "a virus scanner has found something in this message";
-    /// An attachment of a kind that the settings refuse.
+    /// The message has an attachment of a blocked type.
     HasProgram = 550, "5.7.1", "attachments of this kind are not taken, as they can do harm";
-    /// The address is for reports of other servers, and this is none.
+    /// The address accepts only DMARC and TLS reports, and the message is neither.
     NoReport = 550, "5.7.1", "this address takes reports of mail servers only";
-    /// The account went on far beyond its limit of recipients outside.
+    /// The account is locked for sending because it far exceeded its limit on external recipients.
     SendingLocked = 550, "5.7.1", "your account has tried to write to far too many recipients outside and is locked for that: ask your administrator";
-    /// Not a domain of ours and not signed on.
+    /// The recipient domain is not local, and the client has not authenticated.
     RelayDenied = 550, "5.7.1", "relaying denied";
-    /// From or Sender of somebody else.
+    /// The From or Sender field contains an address that the user does not own.
     FromNotYours = 550, "5.7.1", "From or Sender is not an address of yours";
-    /// The account has mail of its own domain only, and the address leads elsewhere.
+    /// The account is restricted to its own domain, and the address resolves to an external
+    /// recipient.
     OwnDomainOnly = 550, "5.7.1", "your account sends mail inside its own domain only, and this address leads outside";
-    /// Only some may write to a list or a person, and this sender, who has signed on, is none of them.
+    /// The list or user accepts mail only from certain senders, and the authenticated sender is not
+    /// among them.
     MayNotWrite = 550, "5.7.1", "only some people may write to this address: ask its owner or your administrator";
-    /// The recipient has mail of the own domain only, or of those who have signed on. Strangers learn no more than that.
+    /// The recipient accepts mail only from its own domain or from authenticated users. External
+    /// senders get no further detail.
     NotFromOutside = 550, "5.7.1", "this address does not take mail from outside";
-    /// Mailbox full.
+    /// The mailbox is over quota.
     MailboxFull = 552, "5.2.2", "mailbox full";
-    /// Message size limit.
+    /// The message exceeds the server's size limit.
     TooLarge = 552, "5.3.4", "message too large";
-    /// Message size limit of the account.
+    /// The message exceeds the account's size limit.
     TooLargeForAccount = 552, "5.3.4", "message is larger than your account may send";
-    /// Envelope sender of somebody else.
+    /// The user does not own the envelope sender address.
     SenderNotYours = 553, "5.7.1", "sender is not an address of yours";
-    /// Non-ASCII address without SMTPUTF8.
+    /// The address is not ASCII, and the client did not specify SMTPUTF8.
     NeedsUtf8 = 553, "5.6.7", "address needs SMTPUTF8";
     /// No RCPT was accepted.
     NoRecipients = 503, "5.5.1", "no valid recipients";
-    /// Too many Received fields, or an alias that never ends.
+    /// The message has too many Received fields, or an alias expansion does not terminate.
     Loop = 554, "5.4.6", "mail loop";
-    /// The client waits for an answer behind a dot that does not end the message.
+    /// The client is waiting for a reply after a dot that is not a valid end-of-data sequence.
     NotEnded = 554, "5.6.0", "a message ends with CR LF . CR LF, and this one has no such end";
-    /// NUL in a message.
+    /// The message contains a NUL byte.
     NulInMessage = 554, "5.6.0", "message has a NUL";
-    /// Header limit.
+    /// The header exceeds the size limit.
     HeaderTooLarge = 554, "5.6.0", "message header is too large";
-    /// A header that cannot be read (submission).
+    /// The header of a submitted message is malformed.
     BadHeader = 554, "5.6.0", "message header is malformed";
-    /// Two From fields or the like (submission).
+    /// A submitted message repeats a field that must be unique, such as From.
     DoubleField = 554, "5.6.0", "message has From, Sender, Date or Message-ID more than once";
-    /// Parameter of MAIL or RCPT.
+    /// A MAIL or RCPT parameter is not recognised.
     UnknownParameter = 555, "5.5.4", "parameter not recognised";
 }
 
-/// Why a command or a message is refused.
+/// The rejection of a command or a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The reply that it deserves.
+    /// The reply to send.
     pub reply: Reply,
-    /// What is to blame, or what can be done about it.
+    /// Text appended to the reply that names the cause or a remedy.
     pub word: Option<String>,
 }
 
 impl Refused {
-    /// With what is to blame, or what can be done about it.
+    /// Creates a rejection whose detail names the cause or a remedy.
     pub fn new(reply: Reply, word: impl Into<String>) -> Self {
         Self { reply, word: Some(word.into()) }
     }
@@ -199,7 +206,7 @@ impl From<Reply> for Refused {
     }
 }
 
-/// Longest reply line without its end (RFC 5321 §4.5.3.1.5).
+/// Maximum length of a reply line without its CRLF (RFC 5321 §4.5.3.1.5).
 const MAX_LINE: usize = 510;
 
 impl Reply {
@@ -208,8 +215,9 @@ impl Reply {
         self.write_with(None, out);
     }
 
-    /// Appends the reply as one line that says more, such as which word or address is to blame. What cannot stand in a reply is left out
-    /// (RFC 5321 §4.2), and what is too long for one is cut.
+    /// Appends the reply as one line with a detail, such as the offending parameter or address.
+    /// Characters that are not allowed in a reply (RFC 5321 §4.2) are removed, and an overlong line
+    /// is truncated.
     pub fn write_with(self, word: Option<&str>, out: &mut Vec<u8>) {
         let (code, enhanced, text) = self.parts();
         let gap = if enhanced.is_empty() { "" } else { " " };
@@ -222,12 +230,11 @@ impl Reply {
         out.extend_from_slice(b"\r\n");
     }
 
-    /// The reply code.
     pub const fn code(self) -> u16 {
         self.parts().0
     }
 
-    /// 4xx or 5xx.
+    /// Returns whether the code is 4xx or 5xx.
     pub const fn is_error(self) -> bool {
         self.code() >= 400
     }

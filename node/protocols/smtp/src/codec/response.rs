@@ -1,44 +1,48 @@
-//! What a next hop answers (RFC 5321 §4.2), read with bounds. Three digits are the answer, whatever else is wrong with its
-//! lines: a message whose acceptance is not understood would be sent again and again.
+//! Parses the replies of a next hop (RFC 5321 §4.2) within size limits. The three-digit code counts
+//! even if the lines are otherwise malformed, because a message whose acceptance is not understood
+//! would be sent repeatedly.
 
-/// Longest answer in bytes, all lines together.
+/// Maximum size of a reply in bytes, over all its lines.
 const MAX_ANSWER: usize = 64 * 1024;
-/// Most lines that are kept of one answer.
+/// Maximum number of lines kept from one reply.
 const MAX_LINES: usize = 128;
-/// Bytes that are read of a line that has no end.
+/// Maximum number of bytes read from an unterminated line.
 const MAX_REST: usize = 1000;
 
-/// A whole answer.
+/// A complete reply from a next hop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
-    /// Reply code: that of the first line.
+    /// The reply code of the first line.
     pub code: u16,
-    /// Lines without code and separator. From a stranger: escape before showing.
+    /// The lines without code and separator. This text is untrusted and must be escaped for
+    /// display.
     pub lines: Vec<String>,
 }
 
 impl Response {
-    /// 2xx.
+    /// Returns whether the code is 2xx.
     pub fn is_positive(&self) -> bool {
         (200..300).contains(&self.code)
     }
 
-    /// 3xx: the next hop waits for more, after DATA for the message.
+    /// Returns whether the code is 3xx, which means that the next hop expects more input, such as
+    /// the message after DATA.
     pub fn is_intermediate(&self) -> bool {
         (300..400).contains(&self.code)
     }
 
-    /// 4xx.
+    /// Returns whether the code is 4xx.
     pub fn is_transient(&self) -> bool {
         (400..500).contains(&self.code)
     }
 
-    /// 5xx.
+    /// Returns whether the code is 5xx.
     pub fn is_permanent(&self) -> bool {
         (500..600).contains(&self.code)
     }
 
-    /// The enhanced status code at the start of the text (RFC 2034), if its class fits the reply code.
+    /// Returns the enhanced status code at the start of the text (RFC 2034), if its class matches
+    /// the reply code.
     pub fn enhanced(&self) -> Option<&str> {
         let word = self.lines.first()?.split(' ').next()?;
         let (class, rest) = word.split_once('.')?;
@@ -48,28 +52,30 @@ impl Response {
         (fits && number(subject) && number(detail)).then_some(word)
     }
 
-    /// The answer on one line, printable, at most 400 characters.
+    /// Returns the reply as one printable line of at most 400 characters.
     pub fn text(&self) -> String {
         let text = format!("{} {}", self.code, self.lines.join(" "));
         text.trim_end().chars().map(|c| if c.is_control() { ' ' } else { c }).take(400).collect()
     }
 }
 
-/// Puts answers together from bytes.
+/// Assembles replies from received bytes.
 #[derive(Debug, Default)]
 pub struct ResponseReader {
-    /// How far the buffer was looked at.
+    /// The number of bytes of the buffer that have been scanned.
     seen: usize,
-    /// Bytes of the answer whose lines have been taken out of the buffer.
+    /// The number of bytes of the current reply that have been removed from the buffer.
     taken: usize,
     code: u16,
     lines: Vec<String>,
-    /// There was a code: it speaks SMTP, and a line without one is only in the way.
+    /// The peer has sent a reply code and therefore speaks SMTP. Later lines without a code are
+    /// skipped.
     speaks: bool,
 }
 
 impl ResponseReader {
-    /// The next answer, taken out of `buffer`; `None` if more bytes are needed. The error says what was wrong.
+    /// Removes the next reply from `buffer` and returns it, or `None` if more input is needed. The
+    /// error describes the protocol violation.
     pub fn next(&mut self, buffer: &mut Vec<u8>) -> Result<Option<Response>, &'static str> {
         loop {
             let found = buffer.iter().skip(self.seen).position(|byte| *byte == b'\n');
@@ -89,9 +95,9 @@ impl ResponseReader {
         }
     }
 
-    /// What there is of an answer whose end will not come.
+    /// Returns the part of a reply that was received before the connection failed or timed out.
     pub fn rest(&mut self, buffer: &mut Vec<u8>) -> Option<Response> {
-        // of a line without end the beginning is enough
+        // The beginning of an unterminated line is sufficient.
         buffer.truncate(MAX_REST);
         if !buffer.is_empty() {
             buffer.push(b'\n');
@@ -99,7 +105,7 @@ impl ResponseReader {
         self.next(buffer).ok().flatten().or_else(|| self.take())
     }
 
-    /// True with the last line of an answer.
+    /// Adds a line to the current reply and returns whether it was the last line.
     fn add(&mut self, line: &str) -> Result<bool, &'static str> {
         let Some((code, rest)) = split(line) else {
             return if self.speaks { Ok(false) } else { Err("it does not speak SMTP") };
@@ -121,7 +127,7 @@ impl ResponseReader {
     }
 }
 
-/// The three digits at the start of a line, and the rest.
+/// Splits a line into its three-digit code and the remaining text.
 fn split(line: &str) -> Option<(u16, &str)> {
     let (code, rest) = line.split_at_checked(3)?;
     let digits = code.bytes().all(|byte| byte.is_ascii_digit());

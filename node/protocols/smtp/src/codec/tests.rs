@@ -79,7 +79,7 @@ fn clients_call_themselves_anything_and_it_breaks_no_header() {
     assert!(matches!(long, Ok(Command::Ehlo(name)) if name.to_string().len() == 255));
 }
 
-/// As devices, scripts and programs write them.
+/// These forms are sent by real devices, scripts and clients.
 #[test]
 fn paths_are_taken_as_they_are_meant() {
     for line in [
@@ -169,7 +169,7 @@ fn addresses_have_one_form() {
         ("\"an\\na\"@example.test", Some("anna@example.test")),
         ("\"anna b\"@example.test", Some("\"anna b\"@example.test")),
         ("anna@bücher.test", Some("anna@xn--bcher-kva.test")),
-        ("anna@ex\u{430}mple.test", Some("anna@xn--exmple-4nf.test")), // Cyrillic а: another domain
+        ("anna@ex\u{430}mple.test", Some("anna@xn--exmple-4nf.test")), // The Cyrillic а makes this a different domain.
         ("anna@[192.0.2.1]", Some("anna@[192.0.2.1]")),
         ("anna@[300.0.2.1]", None),
         ("anna@-x.test", None),
@@ -191,7 +191,7 @@ fn addresses_have_one_form() {
     for (given, strict) in [("ken.@x.test", "\"ken.\"@x.test"), ("ken@x.test", "ken@x.test")] {
         assert_eq!(Address::parse(given).unwrap().address.strict(), strict);
     }
-    // as those who want to know whose mail came back, and for what, write it
+    // Senders that encode the recipient and a key in the return path (VERP) use long local parts.
     assert!(Address::parse(&format!("{}@x.test", "a".repeat(247))).is_some());
     assert!(Address::parse(&format!("{}@x.test", "a".repeat(248))).is_none());
     assert!(Address::parse(&format!("a@{}", "b.".repeat(130))).is_none());
@@ -205,7 +205,7 @@ fn addresses_that_are_too_long_once_their_domain_is_in_a_labels_are_refused() {
     assert!(long.len() < 254 && Address::parse(&long).is_none(), "{} bytes", long.len());
 }
 
-/// Feeds in pieces of `step` bytes; how much was taken at the end, and the message.
+/// Feeds `input` in pieces of `step` bytes. Returns the number of bytes consumed and the message.
 fn data(input: &[u8], step: usize) -> Option<(usize, Result<Vec<u8>, Flaw>)> {
     let mut reader = DataReader::new(1 << 20);
     let mut used = 0;
@@ -239,7 +239,7 @@ fn only_crlf_dot_crlf_ends_data_and_every_other_line_end_becomes_crlf() {
         (b"\r", b"\r\n"),
         (b"\r\r", b"\r\n\r\n"),
         (b"\n\r\n", b"\r\n\r\n"),
-        // a client for which LF ends a line doubles the dot behind it, another one does not
+        // A client that treats LF as a line ending doubles the following dot. Other clients do not.
         (b"\n..a", b"\r\n.a"),
         (b"\n.a", b"\r\n.a"),
         (b"\r..a", b"\r\n..a"),
@@ -335,7 +335,7 @@ fn chunks_end_by_their_length_and_their_lines_with_crlf_wherever_they_are_cut() 
 fn lines_have_any_length_and_messages_a_bound() {
     let long = [&vec![b'a'; 700_000][..], b"\r\n.\r\n"].concat();
     assert_eq!(data(&long, 1000).unwrap().1.unwrap().len(), 700_002);
-    // line ends count as they are kept
+    // Line endings count towards the limit after normalisation.
     for input in [&b"0123456789a"[..], b"\n\n\n\n\n\n", b"\r\r\r\r\r\rx", b"012345678\n"] {
         for step in 1..=input.len() {
             let mut reader = DataReader::new(10);
@@ -379,7 +379,7 @@ fn three_digits_are_the_answer_of_a_next_hop() {
         ("250-queued\r\n550 x\r\n", 250, "queued|x"),
         ("250-queued\r\nas 17\r\n\r\n250 ok\r\n", 250, "queued|ok"),
         ("250 ok\r\r\n", 250, "ok"),
-        // the line was closed there
+        // In the next three cases the connection was closed in the middle of the reply.
         ("250 ok", 250, "ok"),
         ("250", 250, ""),
         ("552-too\r\n552-lar", 552, "too|lar"),

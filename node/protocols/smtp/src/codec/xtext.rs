@@ -1,6 +1,7 @@
-//! xtext (RFC 3461 §4): how DSN parameters carry any text.
+//! The xtext encoding of DSN parameters (RFC 3461 §4).
 
-/// Encodes printable ASCII other than `+` and `=` as it is, the rest as `+XX`.
+/// Encodes `text` as xtext. Printable ASCII other than `+` and `=` is unchanged, and every other
+/// byte becomes `+XX`.
 pub fn encode_xtext(text: &str) -> String {
     text.bytes().fold(String::with_capacity(text.len()), |mut out, byte| {
         match byte {
@@ -11,7 +12,8 @@ pub fn encode_xtext(text: &str) -> String {
     })
 }
 
-/// Decodes; `None` if it is not xtext, or is not UTF-8 or has control characters when decoded.
+/// Decodes xtext. Returns `None` if the input is invalid, or if the result is not UTF-8 or contains
+/// control characters.
 pub fn decode_xtext(text: &str) -> Option<String> {
     let mut out = Vec::with_capacity(text.len());
     let mut bytes = text.bytes();

@@ -1,4 +1,5 @@
-//! "This was wrong": the domains of a message learn from it what an administrator says.
+//! Reclassification by an administrator: trains the Bayes filters of the recipient domains on a
+//! misclassified message.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, DomainId, Lesson, Target};
@@ -8,25 +9,28 @@ use serde::{Deserialize, Serialize};
 
 use super::{Event, History, Search, What};
 
-/// Mailboxes in which a message is looked for.
+/// Maximum number of mailboxes searched for a copy of the message.
 const MAX_MAILBOXES: usize = 10;
-/// Clocks differ, and searches count in whole days.
+/// How far before the event the search starts, because clocks differ and date searches work in
+/// whole days.
 const BEFORE: u64 = 2 * 24 * 3_600_000;
 
-/// What came of it.
+/// The result of reclassifying a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Corrected {
-    /// Why nothing was learnt; empty: it was.
+    /// The reason why training failed, or empty on success.
     pub problem: String,
-    /// The proven address that can be allowed; empty: there is none, or a list would not have helped.
+    /// The authenticated author address that can be added to an allow list. It is empty if there is
+    /// none, or if an allow list would not have helped.
     pub author: String,
-    /// Those of the recipients.
+    /// The domains of the recipients.
     pub domains: Vec<DomainId>,
 }
 
 impl History {
-    /// Learns that a message is spam, or that it is none. `None`: this node has not taken or refused it.
+    /// Trains the Bayes filters on a message as spam or ham. Returns `None` if this node neither
+    /// accepted nor rejected the message.
     pub async fn correct(&self, parts: &Learning, id: &str, is_spam: bool) -> Option<Corrected> {
         let search = Search { text: id.to_owned(), limit: 1, ..Search::default() };
         let history = self.clone();
@@ -74,7 +78,7 @@ async fn learn(parts: &Learning, mut lessons: Vec<Lesson>, is_spam: bool) -> Res
     change.await.map_err(|error| format!("It cannot be learnt now: {error}."))
 }
 
-/// From the first copy that a recipient has.
+/// Builds training samples from the first copy of the message found in a recipient's mailbox.
 async fn of_mailboxes(parts: &Learning, event: &Event, domains: Vec<DomainId>) -> Vec<Lesson> {
     let targets = event.to.iter().flat_map(|address| parts.directory.resolve(address).targets);
     let mailboxes = targets.filter_map(|target| match target {

@@ -1,4 +1,4 @@
-//! The history as a database.
+//! The SQLite database of the message tracking log.
 
 use std::{collections::HashSet, path::Path, time::Duration};
 
@@ -8,18 +8,18 @@ use rusqlite::{Connection, OptionalExtension, Result, params};
 
 use super::{Count, Event, Search, What};
 
-/// How long events are kept.
+/// The retention period of events, in milliseconds.
 const KEPT: u64 = 30 * DAY;
-/// How long daily counts are kept.
+/// The retention period of daily totals and received reports, in days.
 const COUNTS_KEPT: u64 = 400;
 const DAY: u64 = 24 * 3600 * 1000;
-/// Most events.
+/// Maximum number of stored events.
 const MAX_EVENTS: i64 = 1_000_000;
-/// Most refused messages whose words are kept.
+/// Maximum number of rejected messages whose Bayes tokens are stored.
 const MAX_WORDS: i64 = 20_000;
-/// Events that are looked at for one answer.
+/// Maximum number of events scanned for one search.
 const MAX_READ: usize = 20_000;
-/// Different senders of reports that are shown.
+/// Maximum number of distinct sources returned from received reports.
 const MAX_SOURCES: usize = 5_000;
 
 const SCHEMA: &str = "
@@ -42,7 +42,7 @@ fn signed(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
-/// What an event is found by: addresses, their domains, and the host.
+/// Returns the keys under which an event is indexed: its addresses, their domains and the host.
 fn found_by(event: &Event) -> HashSet<String> {
     let all = event.to.iter().chain([&event.from, &event.user, &event.author, &event.host]);
     let all = all.map(|address| address.to_lowercase()).filter(|address| !address.is_empty());
@@ -53,7 +53,7 @@ fn found_by(event: &Event) -> HashSet<String> {
     .collect()
 }
 
-/// What an event counts as.
+/// Returns the names of the daily counters that an event increments.
 fn counted(event: &Event) -> Vec<String> {
     let mut kinds = vec![event.what.word().to_owned()];
     let mut last = event.what.word();
@@ -75,7 +75,7 @@ impl Table {
         Ok(Self(db))
     }
 
-    /// The same report may come twice.
+    /// Stores received reports and ignores duplicates.
     pub(super) fn write_reports(&mut self, reports: &[Received]) -> Result<()> {
         for report in reports {
             let rows = serde_json::to_string(&report.rows).unwrap_or_default();
@@ -210,12 +210,13 @@ impl Table {
                 if event.what == What::Discarded {
                     discarded.insert(event.to.clone());
                 }
-                // to the spool it is delivered all the same
+                // The queue records a discarded message as delivered, so that event is hidden.
                 if event.what != What::Delivered || !discarded.contains(&event.to) {
                     found.push(event);
                 }
             }
-            // a mailbox can have it before its sender is told
+            // Delivery can be recorded before acceptance, because a mailbox may have the message
+            // before the client gets its reply.
             if let Some(own) = found.get_mut(begin..)
                 && let Some(taken) = own.iter().position(|one| one.what == What::Accepted)
                 && let Some(first) = own.iter().position(|one| one.what.is_later())

@@ -1,7 +1,8 @@
-//! Who a submitted message says that it is from.
+//! Parses the originator fields of a submitted message.
 //!
-//! Reading is as strict as with a stranger: a field that could be read in two ways is refused. But where only one address can be found
-//! in it, that is the one that was meant, and the field is written properly.
+//! Parsing is as strict as for external senders, so an ambiguous field is rejected. A malformed
+//! field that contains only one address is taken to mean that address and is rewritten in valid
+//! syntax.
 
 use posthouse_mime::{
     Field, Header, MailAddress, addresses, decode_words, mailbox_list, write_addresses,
@@ -9,41 +10,44 @@ use posthouse_mime::{
 
 use crate::codec::{Address, Refused, Reply};
 
-/// Fields that name who wrote a message, and who sent it again.
+/// The fields that name the originator of a message, and their resent counterparts.
 const SENDERS: [&str; 2] = ["From", "Sender"];
 const RESENDERS: [&str; 2] = ["Resent-From", "Resent-Sender"];
 
-/// What one field says.
+/// The content of one originator field.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Claim {
-    /// As `local@domain`; none if the field says nothing and is left out.
+    /// The addresses as `local@domain`. The list is empty if the field is blank and must be
+    /// removed.
     pub addresses: Vec<String>,
-    /// What the field must be instead, if it is not proper.
+    /// The replacement value, if the field is malformed.
     pub value: Option<String>,
 }
 
-/// The fields whose addresses must be the user's, and what they say.
+/// The fields whose addresses must belong to the user, with their parsed content.
 pub(super) struct Claims<'a>(Vec<(Field<'a>, Claim)>);
 
 impl Claims<'_> {
-    /// All addresses.
+    /// Returns the addresses of all fields.
     pub(super) fn addresses(&self) -> Vec<String> {
         self.0.iter().flat_map(|(_, claim)| claim.addresses.iter().cloned()).collect()
     }
 
-    /// What this very field says, if it is one of them.
+    /// Returns the content of this exact field, if it is one of the originator fields.
     pub(super) fn of(&self, field: &Field<'_>) -> Option<&Claim> {
         let is_it = |(one, _): &&(Field<'_>, Claim)| std::ptr::eq(one.raw, field.raw);
         self.0.iter().find(is_it).map(|(_, claim)| claim)
     }
 }
 
-/// Reads them. `sender` is the sender of the envelope, who is meant where a field has only a name.
+/// Parses the originator fields. `sender` is the envelope sender, which supplies the address if a
+/// field has only a display name.
 ///
-/// Who sends a message again (RFC 5322 §3.6.6) answers for the newest Resent fields; the rest stays as its author wrote it.
+/// A user who resends a message (RFC 5322 §3.6.6) is responsible only for the newest Resent fields.
+/// The rest stays as the author wrote it.
 pub(super) fn read<'a>(header: &Header<'a>, sender: Option<&str>) -> Result<Claims<'a>, Refused> {
     let read = |field: Field<'a>| {
-        // each program reads raw bytes of an old charset in its own way
+        // Clients differ in how they interpret raw bytes in a legacy charset.
         let is_plain = std::str::from_utf8(field.value).is_ok();
         Ok((field, claim(field.name, &header.text(&field), is_plain, sender)?))
     };
@@ -51,7 +55,7 @@ pub(super) fn read<'a>(header: &Header<'a>, sender: Option<&str>) -> Result<Clai
     let newest = header
         .fields()
         .skip_while(|field| !is_resent(field.name))
-        // each hop writes a Received above the Resent fields that it got
+        // Each hop adds a Received field above the Resent fields that it received.
         .take_while(|field| !field.is("Received"))
         .filter(|field| is_one(RESENDERS, field));
     let mut claims: Vec<_> = newest.map(read).collect::<Result<_, Refused>>()?;
@@ -66,7 +70,8 @@ fn is_resent(name: &str) -> bool {
     name.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("resent-"))
 }
 
-/// What `value` says. Others read the same in the field as it came only if it `is_plain`.
+/// Parses a field value. The field is rewritten unless `is_utf8` is set, because other software may
+/// interpret the raw bytes differently.
 fn claim(name: &str, value: &str, is_plain: bool, sender: Option<&str>) -> Result<Claim, Refused> {
     let claim = match claimed(value) {
         Some(list) if is_plain => Some(Claim { addresses: list, value: None }),
@@ -79,7 +84,7 @@ fn claim(name: &str, value: &str, is_plain: bool, sender: Option<&str>) -> Resul
     })
 }
 
-/// The claim that a field makes with one address in it, or with none.
+/// Interprets a malformed field that contains at most one address.
 fn meant(value: &str, sender: Option<&str>) -> Option<Claim> {
     let (address, rest): (Vec<_>, Vec<_>) = addresses(value, usize::MAX)
         .into_iter()
@@ -89,7 +94,8 @@ fn meant(value: &str, sender: Option<&str>) -> Option<Claim> {
     let (name, one) = match (address.as_slice(), value.matches('@').count()) {
         ([one], 1) => (one.name.clone().unwrap_or(rest), one.clone()),
         ([], 0) if rest.is_empty() => return Some(Claim { addresses: Vec::new(), value: None }),
-        // an address in an encoded word is meant as one, and others may take it for that
+        // Other software may treat an address inside an encoded word as the real address, so such a
+        // field is rejected.
         ([], 0) if !decode_words(&rest).contains('@') => (rest, addresses(sender?, 1).pop()?),
         _ => return None,
     };
@@ -99,14 +105,15 @@ fn meant(value: &str, sender: Option<&str>) -> Option<Claim> {
     written(&[one], found)
 }
 
-/// The claim with a proper field. What goes out must say what was checked.
+/// Formats `list` as a valid field value and verifies that the result parses to the addresses that
+/// were checked.
 fn written(list: &[MailAddress], addresses: Vec<String>) -> Option<Claim> {
     let value = write_addresses(list);
     let again = claimed(&value.replace("\r\n", ""));
     (again.as_ref() == Some(&addresses)).then_some(Claim { addresses, value: Some(value) })
 }
 
-/// What everybody reads in a value.
+/// Returns the addresses of a value that is a valid, unambiguous mailbox list.
 fn claimed(value: &str) -> Option<Vec<String>> {
     mailbox_list(value).and_then(|list| parsed(&list))
 }
@@ -115,7 +122,7 @@ fn parsed(list: &[String]) -> Option<Vec<String>> {
     list.iter().map(|text| Some(Address::parse(text)?.address.to_string())).collect()
 }
 
-/// Text of a field for an answer: ASCII, and not too much of it.
+/// Returns a short ASCII excerpt of a field value for use in a reply.
 pub(super) fn short(value: &str) -> String {
     let text = decode_words(value);
     let plain = text.chars().map(|c| if c.is_ascii_graphic() || c == ' ' { c } else { '?' });
@@ -189,7 +196,8 @@ mod tests {
     fn raw_bytes_of_old_charsets_are_written_anew() {
         const KIND: &[u8] = b"\r\nContent-Type: text/plain; charset=";
         for (field, charset, value) in [
-            // a backslash to some, half of a letter to others
+            // The byte 0x5c is a backslash in ASCII and the second byte of a character in Shift
+            // JIS.
             (
                 &b"(\x83\x5c) \"x) b@y.test (\" <a@x.test>"[..],
                 "shift_jis",
@@ -214,7 +222,7 @@ mod tests {
                 &["a@x.test", "c@x.test"],
             ),
             ("Resent-From: a@x.test\r\nReceived: x\r\nResent-From: b@x.test\r\n", &["a@x.test"]),
-            // nobody says that he sent it again
+            // In these cases no field names a resender.
             ("Resent-To: a@x.test\r\nFrom: b@x.test\r\n", &["b@x.test"]),
             ("Resent-From:\r\nFrom: b@x.test\r\n", &["b@x.test"]),
             ("Resent-From: <>\r\nFrom: b@x.test\r\n", &["b@x.test"]),

@@ -1,23 +1,26 @@
-//! Whether a message is one that has been sent before.
+//! Message ids for logging and for duplicate detection.
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::Header;
 use posthouse_store::DeliveryId;
 
-/// What a message is called in the log from its acceptance to its last recipient, in its Received field, and to the client.
+/// Returns the id that identifies a message in the log, in its Received field and in the reply to
+/// the client.
 pub fn log_id(delivery: DeliveryId) -> String {
     format!("{:016x}", delivery.0 >> 64)
 }
 
-/// What sets these hashes apart from all others.
+/// The BLAKE3 context string, which provides domain separation.
 const CONTEXT: &str = "Posthouse 2026-12-17 a message with its envelope";
 
-/// For how long a repetition is taken for one, at most: clients repeat within minutes. Whoever sends the same later means it.
+/// The longest period in which a repeated message counts as a duplicate. Clients retry within
+/// minutes, so a later repetition is intentional.
 const MEMORY: u64 = 6 * 3_600_000;
 
-/// The same number for the same message from the same sender to the same recipients, for some hours: a client that has not
-/// heard the 250 sends it again, whole. `None` if the message does not say which one it is: without Message-ID and Date two that look
-/// alike may both be meant, as those of a machine that reports the same trouble each time.
+/// Returns a key that stays the same for several hours for the same message, sender and recipients,
+/// because a client that misses the 250 reply sends the whole message again. Returns `None` if
+/// Message-ID or Date is missing: two identical messages may then both be intended, such as
+/// repeated alerts from a machine.
 pub fn identity(
     sender: &str,
     mut recipients: Vec<String>,

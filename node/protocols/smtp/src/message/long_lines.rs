@@ -1,25 +1,27 @@
-//! Lines beyond 998 bytes (RFC 5322 §2.1.1), which other servers refuse. What a user submits is written anew where it has them: long
-//! fields are folded, and parts with such lines become quoted-printable. Signed text stays as it is.
+//! Removes lines longer than 998 bytes (RFC 5322 §2.1.1) from submitted messages, because other
+//! servers reject them. Long header fields are folded, and parts with long lines are encoded as
+//! quoted-printable. Signed content is not changed.
 
 use std::ops::Range;
 
 use posthouse_mime::{Fields, Part, Structure};
 
-/// Longest line in bytes without its end.
+/// Maximum length of a line in bytes, without its CRLF.
 const MAX_LINE: usize = 998;
-/// Longest line that is written (RFC 2045 §6.7, §6.8).
+/// Maximum length of an encoded line (RFC 2045 §6.7, §6.8).
 const ENCODED_LINE: usize = 76;
 
-/// What stands instead of some bytes of a message.
+/// A byte range of a message and its replacement.
 type Edit = (Range<usize>, Vec<u8>);
 
-/// The message without long lines, as far as that is possible. Takes time: not for the async runtime.
+/// Returns the message with its long lines removed where possible. This function is CPU-intensive
+/// and must not run on the async runtime.
 pub fn shorten(message: Vec<u8>) -> Vec<u8> {
     let structure = Structure::parse(&message);
     let mut writer = Writer { message: &message, edits: Vec::new(), parts: 0 };
     writer.part(&structure.root, true);
     if writer.parts >= Structure::MAX_PARTS {
-        // the last one may be several
+        // The parser reached its limit, so the last part may really be several parts.
         return message;
     }
     let mut out = Vec::with_capacity(message.len() + message.len() / 8);
@@ -33,7 +35,7 @@ pub fn shorten(message: Vec<u8>) -> Vec<u8> {
     out
 }
 
-/// Whether a line is too long.
+/// Returns whether any line exceeds the length limit.
 pub fn has_long_line(bytes: &[u8]) -> bool {
     let mut start = 0;
     let is_long = |end: usize| {
@@ -84,7 +86,8 @@ impl Writer<'_> {
     }
 }
 
-/// Whether the header speaks of parts, even if none were found: such text must not be encoded (RFC 2045 §6.4).
+/// Returns whether the header declares a composite type, even if no parts were found. Such content
+/// must not be encoded (RFC 2045 §6.4).
 fn is_composite(header: &[u8]) -> bool {
     let is_one = |value: &[u8]| {
         let value = value.trim_ascii_start().to_ascii_lowercase();
@@ -101,7 +104,8 @@ fn charset(text: &[u8]) -> &'static str {
     }
 }
 
-/// The header with its long lines folded. With the charset of a text that becomes quoted-printable, it says so.
+/// Returns the header with its long lines folded. If `charset` is given, the result also declares a
+/// quoted-printable body.
 fn fields(header: &[u8], charset: Option<&str>, is_message: bool) -> Vec<u8> {
     let has = |name: &str| Fields::of(header).any(|field| field.is(name));
     let mut out = Vec::with_capacity(header.len() + 256);
@@ -128,7 +132,7 @@ fn fields(header: &[u8], charset: Option<&str>, is_message: bool) -> Vec<u8> {
     out
 }
 
-/// A line of a header in pieces, cut before white space or behind a comma. Where there is neither it stays long.
+/// Folds a header line before white space or after a comma. A line that has neither stays long.
 fn fold(mut line: &[u8], out: &mut Vec<u8>) {
     while line.len() > MAX_LINE + 2 {
         let window = line.get(..MAX_LINE - 10).unwrap_or(line);
@@ -147,7 +151,7 @@ fn fold(mut line: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(line);
 }
 
-/// RFC 2045 §6.7.
+/// Encodes `text` as quoted-printable (RFC 2045 §6.7).
 fn quoted_printable(text: &[u8]) -> Vec<u8> {
     let digit = |value: u8| if value < 10 { b'0' + value } else { b'A' + value - 10 };
     let mut out = Vec::with_capacity(text.len() + text.len() / 8);
@@ -178,12 +182,12 @@ fn quoted_printable(text: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Quoted-printable text that somebody wrote without soft line breaks.
+/// Inserts soft line breaks into quoted-printable text that lacks them.
 fn soft_breaks(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len() + text.len() / 16);
     for mut line in text.split_inclusive(|byte| *byte == b'\n') {
         while line.len() > MAX_LINE + 2 {
-            // not within `=3D`
+            // The break must not split an escape such as `=3D`.
             let at = match line.get(..ENCODED_LINE - 1) {
                 Some([.., b'=']) => ENCODED_LINE - 2,
                 Some([.., b'=', _]) => ENCODED_LINE - 3,
@@ -199,7 +203,7 @@ fn soft_breaks(text: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Base64 in lines.
+/// Rewraps base64 text into lines of the standard length.
 fn base64(text: &[u8]) -> Vec<u8> {
     let letters: Vec<u8> =
         text.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect();

@@ -1,4 +1,4 @@
-//! What the program itself has to tell somebody.
+//! Builds the notification messages that the server itself sends.
 
 use std::fmt::Write;
 
@@ -6,17 +6,17 @@ use posthouse_cluster::Timestamp;
 
 use super::date_time;
 
-/// Longest line in octets, below what SMTP allows (RFC 5321 §4.5.3.1.6).
+/// Maximum length of a line in octets, which is below the SMTP limit (RFC 5321 §4.5.3.1.6).
 const MAX_LINE: usize = 900;
 
-/// A message for `to`, from `from`, which is an address of ours.
+/// Builds a notification to `to`. `from` must be a local address.
 pub(crate) fn notice(
     (host, id, at): (&str, u128, Timestamp),
     (from, to): (&str, &str),
     subject: &str,
     text: &str,
 ) -> Vec<u8> {
-    // a field of one line in ASCII, whatever names are in it
+    // The subject must be a single ASCII line, whatever names it contains.
     let plain = |c: char| if c == ' ' || c.is_ascii_graphic() { c } else { '?' };
     let subject: String = subject.chars().map(plain).take(MAX_LINE).collect();
     let mut out = format!(

@@ -10,16 +10,16 @@ use posthouse_mime::Header;
 
 use super::{date_time, strip_last_hop};
 
-/// What became of a recipient (RFC 3464 §2.3.3), worst first.
+/// The Action field of a recipient (RFC 3464 §2.3.3), ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
-    /// Given up.
+    /// Delivery failed permanently.
     Failed,
-    /// Late; tried again.
+    /// Delivery is delayed and will be retried.
     Delayed,
-    /// Handed to a host that sends no reports.
+    /// The message was relayed to a host that does not support DSNs.
     Relayed,
-    /// In the mailbox.
+    /// The message was delivered to the mailbox.
     Delivered,
 }
 
@@ -48,56 +48,57 @@ impl Action {
     }
 }
 
-/// One recipient of a report.
+/// The per-recipient fields of a DSN.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reported {
-    /// Final recipient.
+    /// The final recipient.
     pub address: String,
     /// ORCPT as `type;address`.
     pub original: Option<String>,
-    /// What became of it.
     pub action: Action,
-    /// Enhanced status code.
+    /// The enhanced status code.
     pub status: String,
-    /// The host that said so.
+    /// The remote MTA that returned the status.
     pub remote: Option<String>,
-    /// What that host said, or the cause in words.
+    /// The remote MTA's reply, or a description of the local error.
     pub diagnostic: String,
 }
 
-/// A report to be written.
+/// The input for building a DSN.
 #[derive(Clone, Debug)]
 pub struct ReportSpec<'a> {
-    /// This host.
+    /// The name of the reporting MTA.
     pub host: &'a str,
-    /// The sender of the message, who gets the report.
+    /// The sender of the original message, who receives the DSN.
     pub to: &'a str,
     /// ENVID.
     pub envelope_id: Option<&'a str>,
-    /// When the message was accepted.
+    /// The time at which the message was accepted.
     pub arrival: Timestamp,
-    /// When it is given up.
+    /// The time at which retries end.
     pub give_up: Timestamp,
-    /// Now.
+    /// The current time.
     pub at: Timestamp,
-    /// Unique: becomes Message-ID and boundary. Letters and digits.
+    /// A unique string of letters and digits, used for the Message-ID and the MIME boundary.
     pub id: &'a str,
-    /// Return the whole message and not only its header, if it failed.
+    /// Whether a failure DSN returns the whole message instead of only its header.
     pub return_full: bool,
-    /// The message.
+    /// The original message.
     pub original: &'a [u8],
-    /// At least one.
+    /// The recipients to report on. There must be at least one.
     pub recipients: &'a [Reported],
 }
 
-/// Largest message that a report returns as a whole, in bytes; of larger ones the header.
+/// Maximum size in bytes of a message that is returned in full. Only the header of a larger message
+/// is returned.
 const MAX_RETURNED: usize = 1 << 20;
-/// Largest returned header in bytes.
+/// Maximum size of a returned header in bytes.
 const MAX_RETURNED_HEADER: usize = 64 * 1024;
-/// Most bytes of what others said in one line.
+/// Maximum number of bytes of untrusted text in one line.
 const MAX_TEXT: usize = 900;
 
-/// Writes the report. It is clean of bare CR and LF and of control characters, whatever a next hop said.
+/// Builds a DSN. The result contains no bare CR or LF and no control characters, whatever the next
+/// hop replied.
 pub fn build_report(spec: &ReportSpec<'_>) -> Vec<u8> {
     let worst = spec.recipients.iter().map(|r| r.action).min().unwrap_or(Action::Failed);
     let international = spec.recipients.iter().any(|r| !r.address.is_ascii());
@@ -121,9 +122,9 @@ pub fn build_report(spec: &ReportSpec<'_>) -> Vec<u8> {
     let returned = if full { original } else { header(original) };
     let kind = match std::str::from_utf8(returned) {
         _ if full => "message/rfc822",
-        // RFC 6533 §6.3: for headers in UTF-8
+        // RFC 6533 §6.3 defines this type for UTF-8 headers.
         Ok(text) if !text.is_ascii() => "message/global-headers",
-        // RFC 6522 §4
+        // RFC 6522 §4 defines this type.
         _ => "text/rfc822-headers",
     };
     let encoding = if returned.is_ascii() { "7bit" } else { "8bit" };
@@ -133,7 +134,7 @@ pub fn build_report(spec: &ReportSpec<'_>) -> Vec<u8> {
     [out.as_bytes(), returned, end.as_bytes()].concat()
 }
 
-/// The header section, cut at a field.
+/// Returns the header section, truncated at a field boundary if it is too large.
 fn header(message: &[u8]) -> &[u8] {
     let mut length = 0;
     for line in Header::of(message).lines() {
@@ -195,7 +196,8 @@ fn status(spec: &ReportSpec<'_>) -> String {
     text
 }
 
-/// One line of printable text that fits into one of a message, with the name of a field in front.
+/// Converts `text` to one printable line that fits within the line length limit together with a
+/// field name.
 fn clean(text: &str, unicode: bool) -> String {
     let fine = |c: char| !c.is_control() && (unicode || c.is_ascii());
     let mut line: String = text.chars().map(|c| if fine(c) { c } else { '?' }).collect();

@@ -1,17 +1,18 @@
-//! Senders of what is passed on (SRS): the next host asks the domain of the envelope sender whether this host may send for it, so that has
-//! to be one of ours. Reports come back here, and go on to whoever wrote.
+//! The Sender Rewriting Scheme (SRS) for forwarded mail. The next hop checks SPF for the domain of
+//! the envelope sender, so that domain must be local. Bounces return to this server and are
+//! forwarded to the original sender.
 
-/// Letters that survive hosts which write everything small.
+/// The base32 alphabet, which survives hosts that convert addresses to lower case.
 const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
-/// How it begins.
 const START: &str = "SRS0=";
-/// Days after which an address is not known any more.
+/// The number of days after which an SRS address expires.
 const VALID: u64 = 30;
-/// Days are counted to here.
+/// The day counter in an SRS address wraps around at this value.
 const DAYS: u64 = 1024;
-/// Letters of the seal.
+/// The length of the hash in characters.
 const SEAL: usize = 8;
-/// Longest local part. RFC 5321 §4.5.3.1.1 promises 64 bytes, and newsletters' senders are longer than that once wrapped; hosts take them.
+/// Maximum length of a rewritten local part. RFC 5321 §4.5.3.1.1 guarantees only 64 bytes, but
+/// rewritten newsletter senders are longer, and hosts accept them.
 const MAX_LOCAL: usize = 200;
 
 fn letter(number: u64) -> char {
@@ -23,7 +24,7 @@ fn seal(key: &[u8; 32], text: &str) -> String {
     hash.as_bytes().iter().take(SEAL).map(|byte| letter(u64::from(*byte))).collect()
 }
 
-/// The sender that stands for `sender`. `None`: it would be longer than hosts take.
+/// Returns the SRS address for `sender`, or `None` if it would be too long for hosts to accept.
 pub(crate) fn wrap(key: &[u8; 32], day: u64, sender: &str, ours: &str) -> Option<String> {
     let (local, domain) = sender.rsplit_once('@')?;
     let day = day % DAYS;
@@ -32,12 +33,12 @@ pub(crate) fn wrap(key: &[u8; 32], day: u64, sender: &str, ours: &str) -> Option
     (wrapped.len() <= MAX_LOCAL).then(|| format!("{wrapped}@{ours}"))
 }
 
-/// Whether a local part is one of these.
+/// Returns whether a local part has the SRS prefix.
 pub(crate) fn is_wrapped(local: &str) -> bool {
     local.get(..START.len()).is_some_and(|start| start.eq_ignore_ascii_case(START))
 }
 
-/// Who is behind a local part that was made here and is not too old.
+/// Returns the original sender of an SRS local part, if its hash is valid and it has not expired.
 pub(crate) fn unwrap(key: &[u8; 32], day: u64, local: &str) -> Option<String> {
     let (given, rest) = local.get(START.len()..)?.split_once('=')?;
     if !is_wrapped(local) || !given.eq_ignore_ascii_case(&seal(key, rest)) {

@@ -1,4 +1,4 @@
-//! What a message from a user must have, and what is added (RFC 6409 §8).
+//! Validates a submitted message and adds missing header fields (RFC 6409 §8).
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::{Field, Header, address_list, addresses, fields::is_mbox, write_addresses};
@@ -6,23 +6,24 @@ use posthouse_mime::{Field, Header, address_list, addresses, fields::is_mbox, wr
 use super::{MAX_HEADER, claims, date_time};
 use crate::codec::{Address, Refused, Reply};
 
-/// A message that is ready to go.
+/// A submitted message after validation and completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Completed {
-    /// Addresses of those who say that they send it: each must belong to the user.
+    /// The originator addresses, each of which must belong to the user.
     pub claimed: Vec<String>,
-    /// The message with Date and Message-ID, without Bcc. Its lines are as long as they were.
+    /// The message with Date and Message-ID and without Bcc. Long lines have not been wrapped.
     pub message: Vec<u8>,
 }
 
-/// Fields that may stand in a header once (RFC 5322 §3.6) and that decide who wrote when.
+/// Fields that may occur only once (RFC 5322 §3.6) and that identify the author and the date.
 const SINGLE: [&str; 4] = ["From", "Sender", "Date", "Message-ID"];
-/// Fields that others must not see.
+/// Fields that recipients must not see.
 const PRIVATE: [&str; 3] = ["Bcc", "Resent-Bcc", "Return-Path"];
-/// Fields with addresses that answers go to.
+/// Address fields that replies are sent to.
 const LISTS: [&str; 5] = ["To", "Cc", "Reply-To", "Resent-To", "Resent-Cc"];
 
-/// Checks and completes. `id` makes the Message-ID; a missing From becomes `sender`.
+/// Validates and completes a message. A missing Message-ID is built from `id`, and a missing From
+/// is set to `sender`.
 pub fn complete(
     message: &[u8],
     sender: Option<&str>,
@@ -52,7 +53,7 @@ pub fn complete(
     if header.all("Message-ID").next().is_none() {
         out.line("Message-ID", &format!("<{id}@{host}>"));
     }
-    // what is signed stays as it is
+    // The address fields of a signed message are not repaired.
     let is_signed = header.all("DKIM-Signature").next().is_some();
     for line in header.lines() {
         let field = match line {
@@ -89,8 +90,8 @@ pub fn complete(
     Ok(Completed { claimed: claims.addresses(), message: bytes })
 }
 
-/// What a list of addresses must be instead, if it is clear who is meant by one that is not proper. Other servers take such a field for
-/// something else, or the message for spam.
+/// Returns a valid replacement for a malformed address list whose meaning is unambiguous. Other
+/// servers would misinterpret the original field or treat the message as spam.
 fn proper(value: &str) -> Option<String> {
     let is_address = |text: &str| Address::parse(text).is_some();
     if address_list(value).is_some_and(|list| list.iter().all(|text| is_address(text))) {
@@ -104,19 +105,19 @@ fn proper(value: &str) -> Option<String> {
     is_clear.then(|| write_addresses(&list))
 }
 
-/// A header that is being written.
+/// Builds the header of the completed message.
 struct Out {
     bytes: Vec<u8>,
     last: Last,
 }
 
-/// What was written last.
+/// The kind of field that was processed last.
 enum Last {
-    /// A field was left out.
+    /// The field was removed.
     Left,
-    /// A field with addresses.
+    /// The field contains addresses.
     Addresses,
-    /// Another one.
+    /// Any other field.
     Text,
 }
 
@@ -125,7 +126,7 @@ impl Out {
         self.bytes.extend_from_slice(format!("{name}: {value}\r\n").as_bytes());
     }
 
-    /// As it came, but for folding where that is missing.
+    /// Copies a field unchanged, except that missing folding white space is added.
     fn field(&mut self, raw: &[u8]) {
         for (at, line) in raw.split_inclusive(|byte| *byte == b'\n').enumerate() {
             if at > 0 && !matches!(line.first(), Some(b' ' | b'\t')) {
@@ -138,8 +139,8 @@ impl Out {
         }
     }
 
-    /// A line between fields that is none. It belongs to the field before, which was not folded; where that is about people, nobody
-    /// shall guess.
+    /// Handles a header line that is not a field by treating it as a continuation of the previous
+    /// field. After an address field the line is rejected, because its meaning would be a guess.
     fn cut(&mut self, line: &[u8]) -> Result<(), Refused> {
         match self.last {
             _ if is_mbox(line) => Ok(()),

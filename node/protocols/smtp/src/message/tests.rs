@@ -25,10 +25,10 @@ fn submitted_messages_are_completed_or_refused() {
             "From: a@x.test\r\nDate: x\r\nMessage-Id: <m>\r\n\r\n",
             "From: a@x.test\r\nDate: x\r\nMessage-Id: <m>\r\n\r\n".into(),
         ),
-        // no header, no blank line
+        // These messages lack the header or the blank line.
         ("Tank is empty\r\n", format!("From: <s@x.test>\r\n{added}\r\nTank is empty\r\n")),
         ("From: a@x.test\r\nhi\r\n\r\n", format!("{added}From: a@x.test\r\n\r\nhi\r\n\r\n")),
-        // what was meant
+        // Unambiguous malformed fields are repaired.
         (
             "From: Berg, Anna <a@x.test>\r\nSender:\r\nTo: b@x.test; C, D <c@y.test>\r\nCc:\r\n\r\nhi\r\n",
             format!(
@@ -52,7 +52,7 @@ fn submitted_messages_are_completed_or_refused() {
                 "{added}From: a@x.test\r\nContent-Type: a/b;\r\n boundary=c\r\nTo: friends: b@x.test;\r\n\r\n"
             ),
         ),
-        // somebody else's message, sent again; what is signed stays as it is
+        // The fields of a resent message and of a signed message are not repaired.
         (
             "Resent-From: a@x.test\r\nFrom: K, O <k@y.test>\r\nDate: x\r\nMessage-ID: <m>\r\n\r\n",
             format!("Resent-From: a@x.test\r\nFrom: K, O <k@y.test>\r\n{dated}\r\n"),
@@ -132,7 +132,7 @@ fn trace_fields_go_in_front_and_return_path_comes_off_again() {
     assert_eq!(with_delivered_to(&told, None), Some(message.clone()));
     assert_eq!(with_delivered_to(&message, Some("b@h.test")), Some(told));
     assert_eq!(with_delivered_to(&message, None), None);
-    // what somebody else said stays
+    // A Delivered-To field that another server added is kept.
     let others = b"Delivered-To: c@x.test\r\n\r\n";
     assert_eq!(strip_last_hop(others), others);
     assert_eq!(with_delivered_to(others, None), None);
@@ -226,7 +226,8 @@ fn mutated_headers_never_break_the_parsers() {
             let header = Header::of(&done.message);
             assert_eq!(header.all("From").count(), 1);
             assert_eq!(header.all("Bcc").count(), 0);
-            // what goes out claims what was checked, also for who reads strictly
+            // The outgoing originator fields must contain the checked addresses, even for a strict
+            // parser.
             let claims = |name: &'static str| {
                 let values =
                     header.all(name).map(|field| mailbox_list(&header.text(&field)).unwrap());

@@ -5,34 +5,35 @@ use std::net::IpAddr;
 use posthouse_cluster::Timestamp;
 use posthouse_mime::Header;
 
-/// What a Received field says.
+/// The content of a Received field.
 #[derive(Clone, Debug)]
 pub struct Trace {
-    /// What the client called itself.
+    /// The client's HELO name.
     pub helo: String,
-    /// Where it came from; `None` for users of ours, whose whereabouts are nobody's business.
+    /// The client's IP address. It is `None` for authenticated users, so that their location is not
+    /// disclosed.
     pub address: Option<IpAddr>,
-    /// This host.
+    /// The name of this host.
     pub host: String,
-    /// ESMTP or ESMTP with S for TLS and A for a sign-on, UTF8SMTP likewise (RFC 3848, RFC 6531 §4.3).
+    /// ESMTP or UTF8SMTP, followed by S for TLS and A for authentication (RFC 3848, RFC 6531 §4.3).
     pub with: &'static str,
-    /// TLS version and cipher suite, if under TLS.
+    /// The TLS version and cipher suite, if TLS is in use.
     pub tls: Option<String>,
-    /// Id of the transaction, for the log.
+    /// The log id of the transaction.
     pub id: String,
-    /// The recipient, if there is just one.
+    /// The recipient, if there is exactly one.
     pub recipient: Option<String>,
-    /// When.
+    /// The time of receipt.
     pub at: Timestamp,
 }
 
-/// Date and time as in RFC 5322 §3.3.
+/// Formats a date and time as specified in RFC 5322 §3.3.
 pub fn date_time(at: Timestamp) -> String {
     posthouse_mime::date_time(at.seconds())
 }
 
 impl Trace {
-    /// The field, folded.
+    /// Returns the folded Received field.
     pub fn received(&self) -> String {
         let from = match self.address {
             Some(IpAddr::V4(address)) => format!("from {} ([{address}])\r\n\t", self.helo),
@@ -51,8 +52,8 @@ impl Trace {
     }
 }
 
-/// `message` with Return-Path, Delivered-To if there is an address for all who get it here, and Received in front. A message without a
-/// header, or without the blank line behind it, gets that line, so that everybody finds the text.
+/// Prepends Return-Path, Delivered-To (if given) and Received to `message`. If the message has no
+/// header or no blank line after it, the blank line is added, so that all parsers find the body.
 pub fn with_trace(
     sender: &str,
     delivered_to: Option<&str>,
@@ -62,7 +63,7 @@ pub fn with_trace(
     let to = delivered_to.map(delivered).unwrap_or_default();
     let head = format!("Return-Path: <{sender}>\r\n{to}{}", trace.received());
     let header = Header::of(message);
-    // the line that an mbox file has before a message
+    // A leading mbox separator line is removed.
     let mbox = header.lines().next().and_then(Result::err).map_or(0, <[u8]>::len);
     let (fields, text) = message.split_at(header.bytes().len());
     let blank = if header.has_end() || text.is_empty() { &b""[..] } else { b"\r\n" };
@@ -76,7 +77,7 @@ fn delivered(to: &str) -> String {
     format!("Delivered-To: {to}\r\n")
 }
 
-/// Cuts off the first line if it is this field.
+/// Splits off the first line if it is the field `name`.
 fn cut<'a>(message: &'a [u8], name: &[u8]) -> (&'a [u8], &'a [u8]) {
     let line = message.windows(2).position(|pair| pair == b"\r\n").map(|at| at + 2);
     let cut =
@@ -84,13 +85,15 @@ fn cut<'a>(message: &'a [u8], name: &[u8]) -> (&'a [u8], &'a [u8]) {
     cut.unwrap_or((&[], message))
 }
 
-/// `message` without Return-Path and Delivered-To that this server put in front: they are for mailboxes only.
+/// Removes the Return-Path and Delivered-To fields that this server prepended. They are meant only
+/// for local mailboxes.
 pub fn strip_last_hop(message: &[u8]) -> &[u8] {
     let (path, rest) = cut(message, RETURN_PATH);
     if path.is_empty() { message } else { cut(rest, DELIVERED_TO).1 }
 }
 
-/// The message for those who get it by another address than the others: `None` if it says so already.
+/// Returns a copy of the message with Delivered-To set to `to`, or `None` if the field already has
+/// that value.
 pub fn with_delivered_to(message: &[u8], to: Option<&str>) -> Option<Vec<u8>> {
     let (path, rest) = cut(message, RETURN_PATH);
     let (before, rest) = if path.is_empty() { (&[][..], rest) } else { cut(rest, DELIVERED_TO) };

@@ -1,4 +1,5 @@
-//! Asking another server without sending it anything: whether it knows a recipient, and whether a relay host takes our mail.
+//! SMTP sessions that send no message: recipient callouts, relay host connection tests and ETRN
+//! requests.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -13,26 +14,27 @@ use super::{
     relay::{RelayTo, Talk},
 };
 
-/// A sender or an administrator is waiting.
+/// The timeout for a whole probe. It is short because an SMTP client or an administrator is
+/// waiting.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// What a server says about a recipient.
+/// The result of a recipient callout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Said {
-    /// It takes the mail.
+    /// The server accepts the recipient.
     Yes,
-    /// It does not, with its own words.
+    /// The server rejects the recipient permanently with this reply.
     No(String),
-    /// It does not answer, or not now.
+    /// The server is unreachable or reports a temporary failure.
     Nothing(String),
 }
 
-/// What one needs to ask.
+/// Runs probe sessions against another server.
 #[derive(Clone, Copy)]
 pub(crate) struct Asker<'a> {
     pub(crate) resolver: &'a Resolver,
     pub(crate) auth: &'a Authenticator,
-    /// What this host calls itself.
+    /// The name that this host sends in EHLO.
     pub(crate) host: &'a str,
 }
 
@@ -54,7 +56,7 @@ impl Asker<'_> {
         Err(why)
     }
 
-    /// Asks for a recipient.
+    /// Checks with a callout whether the server accepts `recipient`.
     pub(crate) async fn knows(&self, relay: Relay, recipient: &str) -> Said {
         let asked = async {
             let relay = RelayTo::of(relay, Some(self.auth)).map_err(Said::Nothing)?;
@@ -79,7 +81,8 @@ impl Asker<'_> {
         }
     }
 
-    /// Signs on at a relay host and asks whether it takes mail of `sender` for `recipient`. What was said, and why it failed.
+    /// Authenticates to a relay host and checks whether it accepts mail from `sender` to
+    /// `recipient`. Returns the transcript and the result.
     pub(crate) async fn rehearse(
         &self,
         relay: Relay,
@@ -89,7 +92,8 @@ impl Asker<'_> {
         self.talk(relay, &commands).await
     }
 
-    /// Asks for the mail of domains (ETRN, RFC 1985). What was said, and why it failed.
+    /// Asks a server to deliver its queued mail for `domains` (ETRN, RFC 1985). Returns the
+    /// transcript and the result.
     pub(crate) async fn pick_up(
         &self,
         server: Relay,
@@ -99,7 +103,7 @@ impl Asker<'_> {
         self.talk(server, &commands).await
     }
 
-    /// Says commands until one is refused.
+    /// Sends `commands` in order and stops at the first rejection.
     async fn talk(&self, relay: Relay, commands: &[String]) -> (Vec<String>, Result<(), String>) {
         let talk = Talk::default();
         let asked = async {

@@ -1,4 +1,4 @@
-//! One attempt to hand a message to the hosts of a domain.
+//! One delivery attempt to the mail hosts of a domain.
 
 use std::sync::Arc;
 
@@ -18,16 +18,18 @@ use super::{
 };
 use crate::message::strip_last_hop;
 
-/// Most addresses tried in one attempt. Those to which there is no way do not count.
+/// Maximum number of addresses tried in one attempt. Addresses without a route do not count.
 pub(crate) const MAX_ADDRESSES: usize = 16;
-/// Most hosts that are asked for all recipients in one attempt, in vain.
+/// Maximum number of SMTP sessions in one attempt that leave recipients undelivered.
 pub(crate) const MAX_SESSIONS: usize = 2;
-/// Most hosts that turn us away before that.
+/// Maximum number of hosts in one attempt that fail or refuse the session before a transaction
+/// starts.
 const MAX_TURNED_AWAY: usize = 5;
-/// Most connections in one attempt to hosts that hang up on wrong recipients, beside the first ones.
+/// Maximum number of reconnections in one attempt to hosts that disconnect after invalid
+/// recipients.
 pub(crate) const MAX_REPEATED: usize = 20;
 
-/// How much a failure tells the sender, from nothing to the word of a host.
+/// How informative a failure is for the sender, from a missing route up to a host's reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     NoRoute,
@@ -47,17 +49,17 @@ impl Weight {
     }
 }
 
-/// What must hold of a connection.
+/// The TLS requirement for a connection.
 enum Demanded {
-    /// Encrypted if possible.
+    /// TLS is used if it is available.
     Nothing,
-    /// Encrypted, with a key that this believes.
+    /// TLS is mandatory, and the certificate must verify with this configuration.
     Key(Arc<rustls::ClientConfig>),
-    /// Mail may not go there, or not now.
+    /// Mail must not be sent to this host, at least for now.
     Otherwise(Failure),
 }
 
-/// The failure that says most; of equal ones the last.
+/// The most informative failure so far. Among failures of equal rank, the last one is kept.
 struct Cause(Weight, Failure);
 
 impl Cause {
@@ -69,7 +71,7 @@ impl Cause {
 }
 
 impl SenderContext {
-    /// Tries the hosts of the domain one after the other, and records what becomes of each recipient.
+    /// Tries the domain's hosts in order and records the result for each recipient.
     pub(super) async fn attempt(&self, job: &Job<'_>) {
         let mut decisions = Decisions::new(job.states.len());
         let rest = self.try_domain(job, &mut decisions).await;
@@ -77,7 +79,7 @@ impl SenderContext {
         job.settle(&mut decisions).await;
     }
 
-    /// What becomes of those about whom no host has decided.
+    /// Tries the domain's hosts and returns the result for the recipients that no host has decided.
     async fn try_domain(&self, job: &Job<'_>, decisions: &mut Decisions) -> Outcome {
         let relay = match self.relay(job.domain, &job.work.entry.envelope.sender) {
             Ok(relay) => relay,
@@ -106,13 +108,14 @@ impl SenderContext {
         if !job.work.hold(job.states).await {
             return Outcome::Untried;
         }
-        // only now: many may have waited for a place
+        // The message is loaded only now, because many deliveries may have been waiting for a
+        // permit.
         match job.work.message().await {
             Ok(message) => {
                 let message = strip_last_hop(&message.0);
                 let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
                 let signatures = self.signatures(message, dkim).await;
-                // what only this server reads is nobody else's business
+                // Internal header fields must not leave this server.
                 let own = results::without_own(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
                 self.try_hosts((&hosts, relay.as_ref()), job, &message, decisions).await
@@ -157,7 +160,8 @@ impl SenderContext {
                     let helped = decisions.known() > known;
                     let goes_on = helped && decisions.are_missing() && repeated < MAX_REPEATED;
                     if ended.is_err() && goes_on {
-                        // it hangs up on those who ask for many that it does not have
+                        // The host disconnects clients that name too many unknown recipients, so
+                        // the session is resumed on a new connection.
                         candidates.again(candidate);
                         repeated += 1;
                     } else {
@@ -168,7 +172,8 @@ impl SenderContext {
                         cause.add(Weight::Broken, failure);
                     }
                 }
-                // we are the next better one after those that do not take it now
+                // This host is a backup MX, and the preferred hosts do not accept the message at
+                // the moment.
                 Err(HopError::Ourselves) if hosts.first().is_none_or(|best| **best != *host) => {
                     break;
                 }
@@ -177,7 +182,8 @@ impl SenderContext {
                     return Outcome::Failed(Failure::own("5.4.6", text));
                 }
                 Err(error) => {
-                    // it is there; who has tried before may get through in clear
+                    // The host is reachable, and messages that have been tried before may still get
+                    // through in plaintext.
                     reached |= matches!(error, HopError::Handshake(_));
                     let weight = Weight::of(&error);
                     tried += usize::from(weight > Weight::NoRoute);
@@ -197,7 +203,8 @@ impl SenderContext {
         }
         if candidates.missing.len() == hosts.len() {
             let hosts = hosts.join(", ");
-            // a setting of ours: it is mended while the mail waits
+            // This is a local configuration error, which an administrator can fix while the mail is
+            // queued.
             if relay.is_some() {
                 let text = format!("the relay host {hosts} has no address that can be used");
                 return Outcome::Deferred(Failure::own("4.4.4", text));
@@ -216,7 +223,8 @@ impl SenderContext {
         Outcome::Deferred(cause.1)
     }
 
-    /// What DNS or the domain demands of a connection to one of its hosts. DNS comes first (RFC 8461 §2).
+    /// Returns the TLS policy for a host of `domain`. DANE takes precedence over MTA-STS
+    /// (RFC 8461 §2).
     async fn demanded(&self, domain: &str, host: &str) -> Demanded {
         let now = self.env.clock.monotonic();
         let server = self.resolver.first_address();
@@ -242,7 +250,7 @@ impl SenderContext {
         }
     }
 
-    /// Under TLS with a proven key, or not at all.
+    /// Connects with mandatory TLS and certificate verification.
     async fn connect_proven(
         &self,
         to: &Candidate,
@@ -279,8 +287,8 @@ impl SenderContext {
         }
     }
 
-    /// With TLS if it is offered. In clear if the host says that it has none now, or if handshakes with it have failed since
-    /// an earlier attempt.
+    /// Connects with opportunistic TLS. Falls back to plaintext if the host refuses STARTTLS, or if
+    /// handshakes with it have been failing since an earlier attempt.
     async fn connect(&self, to: &Candidate, job: &Job<'_>) -> Result<Client, HopError> {
         let connect = |tls| Client::connect(to.address, &to.host, &self.host, tls, &self.stop);
         let reason = match connect(Some(self.tls.clone())).await {

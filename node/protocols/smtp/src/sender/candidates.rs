@@ -1,4 +1,4 @@
-//! The addresses of the hosts of a domain, in the order in which they are tried.
+//! Iterates over the addresses of a domain's mail hosts in the order in which they are tried.
 
 use std::{
     collections::VecDeque,
@@ -22,18 +22,18 @@ pub(super) struct Candidates<'a> {
     context: &'a SenderContext,
     port: Option<u16>,
     hosts: VecDeque<Arc<str>>,
-    /// Of the host whose turn it is.
+    /// The remaining addresses of the current host.
     now: VecDeque<Candidate>,
-    /// Other addresses of hosts that have answered: their turn comes when all hosts had theirs.
+    /// The other addresses of hosts that have responded. They are tried after all hosts.
     afterwards: VecDeque<Candidate>,
     /// Hosts that have no address.
     pub(super) missing: Vec<Arc<str>>,
-    /// Why the address of a host is not known.
+    /// The error of the last failed address lookup.
     pub(super) unknown: Option<String>,
 }
 
 impl<'a> Candidates<'a> {
-    /// `port`: of a relay host.
+    /// Creates the iterator. `port` is set for a relay host.
     pub(super) fn new(context: &'a SenderContext, hosts: &[String], port: Option<u16>) -> Self {
         Self {
             context,
@@ -61,24 +61,25 @@ impl<'a> Candidates<'a> {
         self.now.pop_front()
     }
 
-    /// The host has answered; the others come before its other addresses.
+    /// Records that the current host has responded, so that the other hosts are tried before its
+    /// remaining addresses.
     pub(super) fn answered(&mut self) {
         self.afterwards.append(&mut self.now);
     }
 
-    /// This one is the next once more.
+    /// Makes `candidate` the next address again.
     pub(super) fn again(&mut self, candidate: Candidate) {
         self.now.push_front(candidate);
     }
 }
 
 impl SenderContext {
-    /// Addresses of a host that mail may be sent to. Loopback is this node itself, unless a test sends to another port. The
-    /// error is temporary.
+    /// Returns the usable addresses of a host. Loopback is excluded as this node itself, unless a
+    /// test sends to a port other than 25. An error is temporary.
     async fn addresses(&self, host: &str, port: Option<u16>) -> Result<Vec<SocketAddr>, String> {
         let usual = || u16::try_from(self.directory.integer(key::SMTP_REMOTE_PORT)).unwrap_or(25);
         let port = port.unwrap_or_else(usual);
-        // some write an address where MX wants a name, and it is clear what they mean
+        // Some MX records contain an IP address instead of a host name, and their intent is clear.
         let literal =
             || Address::parse(&format!("x@{host}")).and_then(|path| path.address.literal());
         let addresses = match host.parse().ok().or_else(literal) {

@@ -1,4 +1,4 @@
-//! A connection to a next hop: the client's side of SMTP.
+//! The SMTP client: one connection to a next hop.
 
 use std::{
     fmt::Write,
@@ -28,19 +28,19 @@ use crate::{
     serve::stream::{Stream, describe},
 };
 
-// How long is waited: RFC 5321 §4.5.3.2, shorter for connecting.
+// The timeouts follow RFC 5321 §4.5.3.2, but are shorter for connecting.
 const CONNECT: Duration = Duration::from_secs(30);
 const HANDSHAKE: Duration = Duration::from_secs(30);
 const ANSWER: Duration = Duration::from_secs(300);
 const BLOCK: Duration = Duration::from_secs(180);
-/// How long a next hop may think about a message.
+/// The timeout for the reply to the end of data.
 pub(super) const VERDICT: Duration = Duration::from_secs(600);
-/// How long is waited for the last words of a next hop that takes no more bytes.
+/// The timeout for reading a final reply from a next hop that has stopped accepting data.
 const LAST_WORDS: Duration = Duration::from_secs(10);
-/// Bytes written at once; each block has its time-out.
+/// The number of bytes per write. Each block has its own timeout.
 const BLOCK_SIZE: usize = 64 * 1024;
 
-/// What the next hop can do (EHLO keywords).
+/// The extensions that the next hop advertises in its EHLO response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extensions {
     pub(super) pipelining: bool,
@@ -48,9 +48,8 @@ pub(super) struct Extensions {
     pub(super) utf8: bool,
     pub(super) dsn: bool,
     pub(super) start_tls: bool,
-    /// AUTH PLAIN.
     plain: bool,
-    /// Largest message; `None` is unknown or unlimited.
+    /// The maximum message size, or `None` if it is unknown or unlimited.
     pub(super) size: Option<u64>,
 }
 
@@ -76,34 +75,34 @@ impl Extensions {
     }
 }
 
-/// Why a next hop cannot be used.
+/// An error in a session with a next hop.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HopError {
-    /// This host has no way to its address, and asked nobody.
+    /// This host has no route to the address, so no server was contacted.
     #[error("{0}")]
     NoRoute(String),
-    /// Nobody answers there.
+    /// The connection could not be established.
     #[error("{0}")]
     Unreachable(String),
-    /// The line broke.
+    /// The connection was lost.
     #[error("{0}")]
     Io(String),
-    /// It does not speak SMTP properly.
+    /// The next hop violated the SMTP protocol.
     #[error("{0}")]
     Protocol(&'static str),
-    /// It refused the connection.
+    /// The next hop refused the session.
     #[error("refused: {0}")]
     Refused(String),
-    /// It offered TLS, and says that it has none at the moment.
+    /// The next hop advertised STARTTLS but refused the command.
     #[error("STARTTLS was refused: {0}")]
     NoTls(String),
-    /// It offered TLS, and the handshake failed.
+    /// The next hop advertised STARTTLS, but the handshake failed.
     #[error("the TLS handshake failed: {0}")]
     Handshake(String),
-    /// It is this host.
+    /// The next hop is this host.
     #[error("the next hop calls itself by our own name")]
     Ourselves,
-    /// The service stops, or another node may send the message.
+    /// The service is shutting down, or another node may now send the message.
     #[error("this node sends the message no more")]
     Stopped,
 }
@@ -119,7 +118,7 @@ impl HopError {
         }
     }
 
-    /// A line that breaks while TLS begins is a handshake that failed.
+    /// Converts an I/O error during the start of TLS into a handshake error.
     fn of_handshake(self) -> Self {
         match self {
             Self::Io(text) => Self::Handshake(text),
@@ -134,31 +133,32 @@ impl From<io::Error> for HopError {
     }
 }
 
-/// A connection behind EHLO.
+/// A client connection that has completed EHLO.
 pub(super) struct Client {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
     responses: ResponseReader,
     pub(super) extensions: Extensions,
-    /// TLS version and cipher suite.
+    /// The TLS version and cipher suite.
     pub(super) tls: Option<String>,
-    /// In clear because TLS, which it offers, did not work: what it refuses now it may take another time.
+    /// The connection is in plaintext because the advertised TLS did not work. Rejections are then
+    /// treated as temporary.
     pub(super) fallback: bool,
-    /// It takes no more bytes.
+    /// The next hop has stopped accepting data.
     broken: bool,
-    /// Nothing is waited for any longer, but for a verdict.
+    /// Cancels every wait except the one for the reply to the end of data.
     stop: CancellationToken,
-    /// Whoever wants to see what is said.
+    /// Receives the session transcript, if one was requested.
     talk: Option<Talk>,
 }
 
-/// Bytes that went one way or the other.
+/// The number of bytes written or read in one step.
 enum Moved {
     Out(usize),
     In(usize),
 }
 
-/// `work` in time, unless the service stops.
+/// Runs `work` with a timeout and aborts it if `stop` is cancelled.
 async fn within<T>(
     stop: &CancellationToken,
     patience: Duration,
@@ -207,7 +207,8 @@ impl Client {
         self.hello(own).await
     }
 
-    /// Connects to a relay host as it is set, and signs on there if a name is. `tls` believes only whoever may have that certificate.
+    /// Connects to a relay host with its configured TLS mode and certificate verification, and
+    /// authenticates if credentials are configured.
     pub(super) async fn connect_relay(
         address: SocketAddr,
         own: &str,
@@ -238,7 +239,7 @@ impl Client {
         Ok(client)
     }
 
-    /// By PLAIN (RFC 4616) where it is offered, else by LOGIN.
+    /// Authenticates with PLAIN (RFC 4616) if it is advertised, and with LOGIN otherwise.
     async fn sign_on(&mut self, user: &str, password: &str) -> Result<(), HopError> {
         const SECRET: &str = "(the password)";
         let encoded = |text: &str| STANDARD.encode(text);
@@ -263,7 +264,8 @@ impl Client {
         }
     }
 
-    /// Connects, says EHLO, and starts TLS if the next hop offers it. Without `tls` it goes on in clear.
+    /// Connects, sends EHLO and starts TLS if the next hop advertises it. If `tls` is `None`, the
+    /// session stays in plaintext.
     pub(super) async fn connect(
         address: SocketAddr,
         host: &str,
@@ -313,7 +315,7 @@ impl Client {
             return Err(HopError::Protocol("it sent something behind STARTTLS"));
         }
         self = self.shake_hands(config, (address, host)).await?;
-        // with TLS 1.3 only now the next hop says what it thinks of the handshake
+        // With TLS 1.3, a server's rejection of the handshake is seen only at this first read.
         self.hello(own).await.map_err(HopError::of_handshake)?;
         Ok(self)
     }
@@ -337,12 +339,13 @@ impl Client {
         Ok(self)
     }
 
-    /// Sends a command and waits for its answer.
+    /// Sends a command and waits for its reply.
     pub(super) async fn command(&mut self, line: &str) -> Result<Response, HopError> {
         self.say(line, line).await
     }
 
-    /// `shown` is noted in place of a line that is secret.
+    /// Sends a command and writes `logged` to the transcript in its place, so that secrets are not
+    /// recorded.
     async fn say(&mut self, line: &str, shown: &str) -> Result<Response, HopError> {
         self.note(">", shown);
         self.write(line.as_bytes()).await?;
@@ -351,12 +354,13 @@ impl Client {
         Ok(answer)
     }
 
-    /// The next answer.
+    /// Reads the next reply.
     pub(super) async fn answer(&mut self) -> Result<Response, HopError> {
         self.response(ANSWER).await
     }
 
-    /// An answer whose end does not come counts as far as it came.
+    /// Reads a reply within `limit`. If the reply is cut off, the part that was received is
+    /// returned.
     async fn response(&mut self, patience: Duration) -> Result<Response, HopError> {
         let patience = if self.broken { patience.min(LAST_WORDS) } else { patience };
         let stop = self.stop.clone();
@@ -382,8 +386,8 @@ impl Client {
         }
     }
 
-    /// Sends bytes without waiting for an answer. Whether they arrived shows when an answer is waited for: who hangs up may
-    /// have said why.
+    /// Writes bytes without waiting for a reply. A write error surfaces only when the reply is
+    /// read, because a server that disconnects may have sent the reason first.
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), HopError> {
         let write = async {
             self.stream.write_all(bytes).await?;
@@ -396,7 +400,8 @@ impl Client {
         Ok(())
     }
 
-    /// Sends a text up to its end mark. `Some` is what the next hop says before it has all: it does not take it.
+    /// Sends the message data without the final dot. Returns `Some` if the next hop rejects the
+    /// message before it has all the data.
     pub(super) async fn text(&mut self, text: &[u8]) -> Result<Option<Response>, HopError> {
         let (mut rest, mut read) = (text, [0; 4096]);
         loop {
@@ -422,7 +427,8 @@ impl Client {
         }
     }
 
-    /// Sends some of `block`, or all that was held back if it is empty, unless something comes in first.
+    /// Writes part of `block`, or flushes the stream if `block` is empty, unless input arrives
+    /// first.
     async fn exchange(&mut self, block: &[u8], read: &mut [u8]) -> Result<Moved, HopError> {
         let moved = poll_fn(|context| {
             let mut read = ReadBuf::new(read);
@@ -439,8 +445,8 @@ impl Client {
         Ok(moved?)
     }
 
-    /// Ends the text after a 354 and waits for the verdict, even if the service stops: from here on the next hop may have
-    /// the message.
+    /// Sends the final dot after a 354 reply and waits for the result. The wait continues during
+    /// shutdown, because the next hop may have the message from this point on.
     pub(super) async fn end(&mut self) -> Result<Response, HopError> {
         let stop = std::mem::take(&mut self.stop);
         let ended = match self.write(b".\r\n").await {
@@ -451,14 +457,14 @@ impl Client {
         ended
     }
 
-    /// Says good-bye without waiting long.
+    /// Sends QUIT and closes the connection after a short wait.
     pub(super) async fn quit(mut self) {
         let _ = timeout(Duration::from_secs(5), self.command("QUIT\r\n")).await;
         let _ = self.stream.shutdown().await;
     }
 }
 
-/// An answer to a message that is not there yet.
+/// Validates a reply that arrived before the end of data. Only a rejection is valid at that point.
 fn refusal(answer: Response) -> Result<Option<Response>, HopError> {
     match answer.is_transient() || answer.is_permanent() {
         true => Ok(Some(answer)),
@@ -466,8 +472,8 @@ fn refusal(answer: Response) -> Result<Option<Response>, HopError> {
     }
 }
 
-/// The text of a message as it goes over the line before the end mark: dots stuffed (RFC 5321 §4.5.2). The message has no
-/// bare CR or LF: reception saw to that.
+/// Applies dot-stuffing (RFC 5321 §4.5.2) without adding the final dot. The message has no bare CR
+/// or LF, because line endings were normalised on receipt.
 pub(crate) fn stuffed(message: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(message.len() + message.len() / 64 + 8);
     for line in message.split_inclusive(|byte| *byte == b'\n') {
@@ -482,7 +488,7 @@ pub(crate) fn stuffed(message: &[u8]) -> Vec<u8> {
     out
 }
 
-/// NOTIFY as a parameter, if it is not what is done anyway.
+/// Returns the NOTIFY parameter, or an empty string for the default value.
 pub(super) fn notify(bits: u8) -> String {
     if bits & 7 == 6 {
         return String::new();
@@ -520,7 +526,7 @@ mod tests {
             (0, " NOTIFY=NEVER"),
             (1, " NOTIFY=SUCCESS"),
             (7, " NOTIFY=SUCCESS,FAILURE,DELAY"),
-            (0xc6, ""), // what only we understand
+            (0xc6, ""), // The internal bits are ignored.
         ] {
             assert_eq!(notify(bits), text);
         }

@@ -1,5 +1,6 @@
-//! Keys of mail hosts that DNS vouches for (DANE, RFC 7672). Only what is signed from the root on counts, and where the name servers of this
-//! node do not pass signatures on, nothing is asked and nothing waits.
+//! DANE for outbound SMTP (RFC 7672). Only records that DNSSEC validates up to the root are used.
+//! If this node's name server does not return DNSSEC signatures, DANE is skipped and no mail is
+//! deferred.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -29,37 +30,37 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio::time::timeout;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// How long it counts whether signatures come through.
+/// How long the result of the DNSSEC capability probe is cached.
 const PROBED: Duration = Duration::from_secs(3600);
-/// How long all questions about a host may take.
+/// The timeout for each stage of the lookups for a host.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// What DNS says about the key of a mail host.
+/// The result of a DANE lookup for a mail host.
 pub(super) enum Vouched {
-    /// Nothing that is signed.
+    /// The host has no usable, DNSSEC-signed TLSA records.
     Not,
-    /// Only this key will do.
+    /// TLS is mandatory, and the certificate must verify with this configuration.
     By(Arc<ClientConfig>),
-    /// Something that is signed, and cannot be had now.
+    /// The zone is signed, but the TLSA records cannot be obtained at the moment.
     Unknown(String),
 }
 
 struct Probed {
     server: SocketAddr,
     at: Duration,
-    /// `None`: signatures do not come through.
+    /// The validating resolver, or `None` if the name server does not return signatures.
     dns: Option<TokioResolver>,
 }
 
-/// Asks for what is signed.
+/// Looks up TLSA records with DNSSEC validation.
 #[derive(Default)]
 pub(super) struct Dane {
-    /// Other keys than those of the root, for tests.
+    /// Trust anchors that replace those of the root zone, for tests.
     anchors: Option<Arc<TrustAnchors>>,
     probed: Mutex<Option<Probed>>,
 }
 
-/// What is signed of an answer; `None`: it is not signed, or there is nothing.
+/// Returns the validated records of a name, or `None` if there are none or they are not signed.
 async fn signed(
     dns: &TokioResolver,
     name: &str,
@@ -109,7 +110,8 @@ impl Dane {
             return known.dns.clone();
         }
         let dns = self.resolver(server)?;
-        // the root is signed: who does not see that, sees no signature at all
+        // The root zone is signed, so a server that returns no signature for it returns none at
+        // all.
         let root = timeout(PATIENCE, signed(&dns, ".", RecordType::DNSKEY)).await;
         let dns = matches!(root, Ok(Ok(Some(_)))).then_some(dns);
         if dns.is_none() {
@@ -119,7 +121,7 @@ impl Dane {
         dns
     }
 
-    /// What DNS says about a mail host of a domain.
+    /// Determines whether DANE applies to a mail host of a domain.
     pub(super) async fn vouches(
         &self,
         server: Option<SocketAddr>,
@@ -131,15 +133,16 @@ impl Dane {
         if !timeout(PATIENCE, is_signed(&dns, domain, host)).await.unwrap_or(false) {
             return Vouched::Not;
         }
-        // who holds back this answer must not get the mail for it
+        // A timeout defers the mail, because an attacker could otherwise force a downgrade by
+        // blocking this response.
         let late = |_| Vouched::Unknown("the name server takes too long".to_owned());
         timeout(PATIENCE, keys(&dns, host)).await.unwrap_or_else(late)
     }
 }
 
-/// Whether the way from a domain to its host is signed.
+/// Returns whether both the domain's MX records and the host's address records are signed.
 async fn is_signed(dns: &TokioResolver, domain: &str, host: &str) -> bool {
-    // otherwise somebody could have named a host of his own
+    // An attacker could have substituted another host in an unsigned MX record.
     if !matches!(signed(dns, domain, RecordType::MX).await, Ok(Some(_))) && domain != host {
         return false;
     }
@@ -150,7 +153,7 @@ async fn is_signed(dns: &TokioResolver, domain: &str, host: &str) -> bool {
     is_signed
 }
 
-/// What DNS says of the key of a host whose address is signed.
+/// Looks up the TLSA records of a host whose address records are signed.
 async fn keys(dns: &TokioResolver, host: &str) -> Vouched {
     match signed(dns, &format!("_25._tcp.{host}"), RecordType::TLSA).await {
         Ok(None) => Vouched::Not,
@@ -160,7 +163,7 @@ async fn keys(dns: &TokioResolver, host: &str) -> Vouched {
                 RData::TLSA(record) => Some(record),
                 _ => None,
             });
-            // RFC 7672 §3.1.3: the others make no sense for mail
+            // The other certificate usages do not apply to SMTP (RFC 7672 §3.1.3).
             let usable: Vec<TLSA> = usable
                 .filter(|one| matches!(one.cert_usage, CertUsage::DaneEe | CertUsage::DaneTa))
                 .collect();
@@ -183,14 +186,15 @@ fn config(records: Vec<TLSA>) -> Result<Arc<ClientConfig>, Error> {
     Ok(Arc::new(config))
 }
 
-/// Believes certificates that fit one of the records.
+/// Accepts certificates that match one of the TLSA records.
 #[derive(Debug)]
 struct Keys {
     records: Vec<TLSA>,
     provider: Arc<CryptoProvider>,
 }
 
-/// Whether these records vouch for a certificate that comes with this authority.
+/// Returns whether `records` authenticate a certificate that is presented together with the
+/// certificate `ca`.
 pub(crate) fn is_believed(records: Vec<TLSA>, own: &[u8], authority: &[u8]) -> bool {
     let keys = Keys { records, provider: Arc::new(provider::default_provider()) };
     ServerName::try_from("mx.test").is_ok_and(|name| {
@@ -199,7 +203,7 @@ pub(crate) fn is_believed(records: Vec<TLSA>, own: &[u8], authority: &[u8]) -> b
     })
 }
 
-/// Whether a record is about this certificate.
+/// Returns whether a TLSA record matches the certificate.
 fn fits(record: &TLSA, certificate: &CertificateDer<'_>) -> bool {
     let whole = certificate.as_ref();
     let chosen = match record.selector {
@@ -228,7 +232,8 @@ impl ServerCertVerifier for Keys {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let of = |usage| self.records.iter().filter(move |record| record.cert_usage == usage);
-        // neither its name nor its time counts: the record vouches for the key (RFC 7672 §3.1.1)
+        // With DANE-EE the record authenticates the key, so name and validity period are not
+        // checked (RFC 7672 §3.1.1).
         if of(CertUsage::DaneEe).any(|record| fits(record, own)) {
             return Ok(ServerCertVerified::assertion());
         }

@@ -1,26 +1,27 @@
-//! What is known of the recipients of a domain while its hosts are asked.
+//! Tracks the status of a domain's recipients during one delivery attempt.
 
 use super::outcome::{Failure, Outcome};
 
-/// What the host that is being asked said about a recipient.
+/// The current host's response to a recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Asked {
     NotYet,
-    /// It would take the message, and the line broke before it had it.
+    /// The host accepted RCPT, but the connection was lost before it had the message.
     Welcome,
-    /// Not now.
+    /// The host rejected the recipient temporarily.
     PutOff,
 }
 
 enum Decision {
-    /// Another host may still take it. With the last answer to this recipient, if there was any.
+    /// Another host may still accept the recipient. The failure is the last reply for this
+    /// recipient, if any.
     Open(Asked, Option<Failure>),
     Made(Outcome),
-    /// Recorded.
+    /// The result has been recorded in the spool.
     Settled,
 }
 
-/// What is known of each recipient, by position.
+/// The status of each recipient, by index.
 pub(super) struct Decisions(Vec<Decision>);
 
 impl Decisions {
@@ -39,7 +40,7 @@ impl Decisions {
         self.which(|_| true)
     }
 
-    /// Whether the host that is being asked has to say something about this one.
+    /// Returns whether the current host has yet to give a result for this recipient.
     pub(super) fn is_open(&self, at: usize) -> bool {
         matches!(self.0.get(at), Some(Decision::Open(Asked::NotYet | Asked::Welcome, _)))
     }
@@ -48,8 +49,9 @@ impl Decisions {
         self.open().is_empty()
     }
 
-    /// Whoever was put off may be asked about again. First come those whom a host would have taken, and how many they are:
-    /// they must not suffer once more from what the others are.
+    /// Starts a session and makes deferred recipients eligible again. Returns the pending
+    /// recipients and the number of leading ones that a host has already accepted. Those come
+    /// first, so that invalid recipients cannot abort their transaction again.
     pub(super) fn begin(&mut self) -> (Vec<usize>, usize) {
         for decision in &mut self.0 {
             if let Decision::Open(asked @ Asked::PutOff, _) = decision {
@@ -62,12 +64,12 @@ impl Decisions {
         (open, welcome)
     }
 
-    /// How much is known; grows with each answer that helps.
+    /// Returns a measure of progress that grows with each useful reply.
     pub(super) fn known(&self) -> usize {
         self.0.len() - self.which(|asked| asked != Asked::Welcome).len()
     }
 
-    /// Whether the host has not said about everybody what it thinks.
+    /// Returns whether the current host has yet to give a result for any recipient.
     pub(super) fn are_missing(&self) -> bool {
         !self.which(|asked| asked != Asked::PutOff).is_empty()
     }
@@ -84,14 +86,15 @@ impl Decisions {
         }
     }
 
-    /// Not now by this host; the next one may take it.
+    /// Records a temporary failure. The next host may still accept the recipient.
     pub(super) fn put_off(&mut self, at: usize, failure: Failure) {
         if let Some(decision @ Decision::Open(..)) = self.0.get_mut(at) {
             *decision = Decision::Open(Asked::PutOff, Some(failure));
         }
     }
 
-    /// The same outcome for all who have none. Who is to be tried again keeps the words of a host that said some.
+    /// Assigns `outcome` to all pending recipients. A deferred recipient keeps the last reply of a
+    /// host, if there was one.
     pub(super) fn make_rest(&mut self, outcome: &Outcome) {
         for decision in &mut self.0 {
             let Decision::Open(_, said) = decision else { continue };
@@ -103,7 +106,7 @@ impl Decisions {
         }
     }
 
-    /// What was made since the last time, by position.
+    /// Returns the results decided since the last call, by index, and marks them as recorded.
     pub(super) fn take_made(&mut self) -> Vec<(usize, Outcome)> {
         let mut made = Vec::new();
         for (at, decision) in self.0.iter_mut().enumerate() {

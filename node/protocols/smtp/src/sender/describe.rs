@@ -1,4 +1,4 @@
-//! The queue as administrators see it.
+//! The administrator's view of the queue.
 
 use posthouse_store::SpoolEntry;
 use serde::Serialize;
@@ -6,17 +6,17 @@ use serde::Serialize;
 /// A queued message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SpoolDescription {
-    /// Id, for retry and remove.
+    /// The id to use for retrying or removing the message.
     pub id: u64,
-    /// Envelope sender; empty for reports.
+    /// The envelope sender, which is empty for DSNs.
     pub sender: String,
     /// Size in bytes.
     pub size: u32,
-    /// When it was accepted, milliseconds since the Unix epoch.
+    /// The time of acceptance, in milliseconds since the Unix epoch.
     pub accepted: u64,
-    /// When it is tried next, milliseconds since the Unix epoch.
+    /// The time of the next attempt, in milliseconds since the Unix epoch.
     pub due: u64,
-    /// Who still has to get it.
+    /// The recipients that are still pending.
     pub recipients: Vec<RecipientDescription>,
 }
 
@@ -25,13 +25,13 @@ pub struct SpoolDescription {
 pub struct RecipientDescription {
     /// Envelope address.
     pub address: String,
-    /// Attempts so far.
+    /// The number of delivery attempts so far.
     pub attempts: u32,
-    /// Why the last attempt failed.
+    /// The error of the last attempt.
     pub last_error: Option<String>,
 }
 
-/// Describes a spool entry for API, command line and pages.
+/// Describes a spool entry for the API, the command line and the web UI.
 pub fn describe(entry: &SpoolEntry) -> SpoolDescription {
     SpoolDescription {
         id: entry.id.0,

@@ -1,4 +1,4 @@
-//! How many connections a destination gets, and which destinations do not answer at the moment.
+//! Limits concurrent connections per destination and tracks dead destinations.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -7,14 +7,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::outcome::Failure;
 
-/// Most connections at a time in all.
+/// Maximum number of concurrent connections to all next hops.
 pub(crate) const MAX_TOTAL: usize = 32;
-/// Most connections at a time to one domain.
+/// Maximum number of concurrent connections to one domain.
 pub(crate) const MAX_PER_DOMAIN: usize = 4;
-/// How long a domain whose hosts could not be reached is left alone. What is due for it in the meantime is deferred
-/// without waiting for the same time-out again.
+/// How long a domain whose hosts were unreachable is skipped. Mail that becomes due in this period
+/// is deferred without waiting for the same timeout again.
 const DEAD: Duration = Duration::from_secs(60);
-/// Domains remembered before idle ones are forgotten.
+/// The number of tracked domains at which idle ones are evicted.
 const MAX_DOMAINS: usize = 10_000;
 
 struct Destination {
@@ -27,7 +27,7 @@ pub(super) struct Destinations {
     domains: Mutex<HashMap<String, Destination>>,
 }
 
-/// A place for one connection; given back when dropped.
+/// A permit for one connection, released on drop.
 pub(super) struct Place {
     _domain: OwnedSemaphorePermit,
     _total: OwnedSemaphorePermit,
@@ -40,7 +40,8 @@ impl Default for Destinations {
 }
 
 impl Destinations {
-    /// Waits for a place; or why the domain is left alone at the moment. `now` is the monotonic clock.
+    /// Waits for a connection permit. Returns the cached failure if the domain is marked dead.
+    /// `now` reads the monotonic clock.
     pub(super) async fn place(
         &self,
         domain: &str,
@@ -48,7 +49,7 @@ impl Destinations {
     ) -> Result<Place, Failure> {
         let permits = self.permits(domain, now())?;
         let own = permits.acquire_owned().await;
-        // it may have been found dead while this one waited
+        // The domain may have been marked dead during the wait.
         self.permits(domain, now())?;
         let total = self.total.clone().acquire_owned().await;
         match (own, total) {
@@ -72,14 +73,14 @@ impl Destinations {
         }
     }
 
-    /// No host of the domain could be reached.
+    /// Marks a domain as dead because none of its hosts was reachable.
     pub(super) fn dead(&self, domain: &str, now: Duration, failure: &Failure) {
         if let Some(known) = self.domains.lock().get_mut(domain) {
             known.dead = Some((now + DEAD, failure.clone()));
         }
     }
 
-    /// The domain is tried again at once: an administrator said so, or it answered.
+    /// Clears the dead mark, so that the domain is tried immediately.
     pub(super) fn alive(&self, domain: &str) {
         if let Some(known) = self.domains.lock().get_mut(domain) {
             known.dead = None;

@@ -1,4 +1,5 @@
-//! One entry of the spool from its first recipient to its last.
+//! Groups the recipients of a spool entry by destination and dispatches them to local or remote
+//! delivery.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -21,14 +22,14 @@ use crate::{
     serve::{MAILBOX, is_local},
 };
 
-/// Recipients of one entry that are tried together.
+/// Recipients of one entry that are delivered together.
 enum Group<'a> {
     Here(Vec<&'a SpoolRecipient>),
     Domain(String, Vec<&'a SpoolRecipient>),
     Malformed(&'a SpoolRecipient),
 }
 
-/// Tries all recipients of an entry and records their outcomes as soon as they are known.
+/// Attempts delivery to all recipients of an entry and records each result as soon as it is known.
 pub(super) async fn process(context: &SenderContext, store: GroupId, entry: SpoolEntry) {
     let work = Work::new(context, store, &entry);
     let groups = groups(context, &entry).into_iter().map(|group| run(&work, group));
@@ -95,7 +96,8 @@ async fn run(work: &Work<'_>, group: Group<'_>) {
 const DAY: u64 = 24 * 3_600_000;
 
 impl SenderContext {
-    /// Whether a recipient in a domain of ours is not here but at the other server that has a part of it.
+    /// Returns whether a recipient in a local domain is hosted on the other server of a split
+    /// domain.
     fn is_elsewhere(&self, recipient: &RelayRecipient) -> bool {
         let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
         let domain = host.and_then(|host| self.directory.domain_named(host));
@@ -108,13 +110,15 @@ impl SenderContext {
             }
     }
 
-    /// Whether this is the very address that [`Self::or_there`] gives. It is not followed again: its aliases were.
+    /// Returns whether `address` is exactly the one that [`Self::redirect_if_unmigrated`] returns.
+    /// Such an address is not resolved again, because its aliases have already been expanded.
     fn is_not_switched(&self, address: &str) -> bool {
         let there = |user: Arc<Account>| self.directory.not_switched(user.id);
         self.directory.holder_of(address).and_then(there).is_some_and(|there| there == address)
     }
 
-    /// The address at the old server in place of the mailbox of somebody who is not switched yet.
+    /// Replaces the mailbox of a user who has not been cut over yet with the user's address on the
+    /// old server.
     pub(super) fn or_there(&self, target: Target) -> Target {
         match target {
             Target::Mailbox(user) => {
@@ -124,7 +128,8 @@ impl SenderContext {
         }
     }
 
-    /// What is passed on for somebody outside gets a sender of ours: the next host asks whether we may send for his domain.
+    /// Returns the envelope sender for the next hop. An external sender is rewritten with SRS,
+    /// because the next hop checks SPF for the sender's domain.
     async fn sender_for(&self, sender: &str) -> String {
         let host = sender.rsplit_once('@').map_or("", |(_, host)| host);
         if host.is_empty() || is_local(&self.directory, host) {

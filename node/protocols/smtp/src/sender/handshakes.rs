@@ -1,22 +1,26 @@
-//! Hosts with which TLS does not work. One handshake that fails says little, and clear text is for the next attempt.
+//! Tracks hosts whose TLS handshakes fail. A single failure means little, so the fallback to
+//! plaintext is left to a later attempt.
 
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 
-/// For how long handshakes must have failed before a host gets clear text. Shorter than the first pause of a message.
+/// How long handshakes must have been failing before plaintext is used. This is shorter than the
+/// first retry delay.
 const LASTING: Duration = Duration::from_secs(40);
-/// A failure that nothing followed for so long counts no more. Longer than the longest pause of a message.
+/// A failure expires if no other follows within this time. This is longer than the longest retry
+/// delay.
 const FORGOTTEN: Duration = Duration::from_secs(6 * 3600);
-/// Hosts remembered before old ones are forgotten.
+/// The number of tracked hosts at which old ones are evicted.
 const MAX_HOSTS: usize = 10_000;
 
-/// When handshakes with each host failed first and last, by a clock that only counts.
+/// The monotonic times of the first and last handshake failure for each host.
 #[derive(Default)]
 pub(super) struct Handshakes(Mutex<HashMap<String, (Duration, Duration)>>);
 
 impl Handshakes {
-    /// Whether the failure of just now is one of many.
+    /// Records a failed handshake and returns whether the failures have persisted long enough for
+    /// the fallback.
     pub(super) fn failed(&self, host: &str, now: Duration) -> bool {
         let mut hosts = self.0.lock();
         let fresh = |last: Duration| now.saturating_sub(last) < FORGOTTEN;

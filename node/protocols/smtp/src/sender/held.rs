@@ -1,4 +1,4 @@
-//! Messages that their senders have held: into the spool when their time has come.
+//! Releases messages that their senders have put on hold into the spool at the scheduled time.
 
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::sending::is_locked;
@@ -18,7 +18,8 @@ use crate::{
 };
 
 impl SenderContext {
-    /// What fails is due again in the next round, for whoever leads then.
+    /// Releases or cancels the held messages that are due. A failed release stays due for the next
+    /// scan, on whichever node is then the leader.
     pub(super) async fn release_due(&self, store: &Store) {
         if self.stores.level() < Submission::LEVEL {
             return;
@@ -39,14 +40,15 @@ impl SenderContext {
                     let event = Event::cancelled(&held, now, why);
                     self.history.iter().for_each(|history| history.note(event.clone()));
                 }
-                // called back at the last moment
+                // The sender cancelled the message at the last moment.
                 (Ok(_), _) => {}
                 (Err(_), _) => return,
             }
         }
     }
 
-    /// Whoever stops a stolen account stops what it has left waiting.
+    /// Returns the reason why a held message must not be sent. Disabling or locking a compromised
+    /// account also stops the messages that it has scheduled.
     fn hindrance(&self, owner: AccountId, from: &str) -> Option<&'static str> {
         let now = self.env.clock.now();
         if self.directory.account(owner).is_none_or(|account| account.has_left(now)) {
@@ -60,7 +62,9 @@ impl SenderContext {
         is_locked(directory, owner).then_some("it was held, and its sender is locked")
     }
 
-    /// It stands among its owner's sent mail. Before it is cancelled, and once however often that is tried; false if it must be again.
+    /// Notifies the owner that a held message will not be sent, because it still appears in the
+    /// Sent folder. This must precede the cancellation and is idempotent. Returns `false` if it
+    /// must be retried.
     async fn tell_unsent(&self, held: &Submission) -> bool {
         let delivery = derived(&format!("{:032x} unsent", held.id.0));
         let from = Address::postmaster(&self.directory.cluster_name()).to_string();
@@ -81,7 +85,8 @@ impl SenderContext {
         }
     }
 
-    /// Tells the members of a shared mailbox who has sent it. Nobody waits for that.
+    /// Records in the audit log of a shared mailbox who sent the message. The write runs in the
+    /// background.
     fn note_released(&self, held: &Submission) {
         let Ok((mailbox, deed)) = serde_json::from_str::<(MailboxId, Deed)>(&held.deed) else {
             return;

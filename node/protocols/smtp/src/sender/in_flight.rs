@@ -1,5 +1,5 @@
-//! What is being worked on, and how much of it each domain may take up: one that answers slowly must not hold up the mail
-//! for all others.
+//! Tracks the entries in flight and limits each domain's share of them, so that a slow domain
+//! cannot delay the mail for all others.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -8,9 +8,10 @@ use posthouse_store::{SpoolEntry, SpoolId};
 
 use super::destinations::MAX_PER_DOMAIN;
 
-/// Most entries that are worked on at a time.
+/// Maximum number of entries in flight.
 const MAX_ENTRIES: usize = 500;
-/// Most of them that go to one domain outside: enough to keep its connections busy while the spool is read again.
+/// Maximum number of entries in flight for one remote domain. This is enough to keep its
+/// connections busy while the spool is rescanned.
 const MAX_OF_DOMAIN: usize = 10 * MAX_PER_DOMAIN;
 
 pub(super) type EntryId = (GroupId, SpoolId);
@@ -22,12 +23,13 @@ pub(super) struct InFlight {
 }
 
 impl InFlight {
-    /// Whether nothing more can be begun.
+    /// Returns whether the limit on entries in flight is reached.
     pub(super) fn is_full(&self) -> bool {
         self.entries.len() >= MAX_ENTRIES
     }
 
-    /// Whether work on the entry may begin; if so it counts until [`Self::end`]. `ours` are the domains of this cluster.
+    /// Returns whether delivery of the entry may start. If so, the entry counts as in flight until
+    /// [`Self::end`].
     pub(super) fn begin(
         &mut self,
         store: GroupId,
@@ -81,7 +83,7 @@ mod tests {
             assert!(begin(id, &["a@slow.test"]));
         }
         for (id, to, begins) in [
-            (0, &["a@other.test"][..], false), // is worked on
+            (0, &["a@other.test"][..], false), // This entry is already in flight.
             (100, &["a@slow.test"], false),
             (101, &["a@slow.test", "b@slow.test"], false),
             (102, &["a@slow.test", "a@other.test"], true),

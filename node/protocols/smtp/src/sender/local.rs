@@ -1,5 +1,6 @@
-//! Recipients in the spool whose domain is ours: mailboxes of other stores, mailboxes that were full, or whose delivery
-//! is to be reported, or domains that became ours since. They never go through MX.
+//! Delivers spooled recipients in local domains, without an MX lookup. These are mailboxes in other
+//! stores, mailboxes that were over quota, recipients that need a success DSN, and domains that
+//! became local after the message was queued.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -29,42 +30,47 @@ use crate::{
     serve::{MAILBOX, NAMED, Placing, SENT, SETTLED, create_mailboxes, parse_remote},
 };
 
-/// Calendars into which an invitation goes at the same time.
+/// Maximum number of calendars that process an invitation concurrently.
 const CALENDARS: usize = 16;
-/// Rounds of making mailboxes and leaving out those that cannot take the message now.
+/// Maximum number of rounds of creating mailboxes and excluding those that cannot accept the
+/// message at the moment.
 const MAX_ROUNDS: u32 = 6;
-/// Most bytes of copies of one message that differ only in `Delivered-To`; with more of them nobody is told.
+/// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
+/// Above this size the field is omitted.
 const MAX_COPIES: usize = 256 << 20;
-/// From this level of the cluster on all programs make the same id of what is passed on.
+/// The cluster level from which all nodes derive the id of a forwarded message with the original's
+/// log id.
 const ONE_NAME: u32 = 7;
-/// How long another store is waited for; the entry comes again soon.
+/// The timeout for a request to another store. It can be short because the entry is retried soon.
 pub(super) const PATIENCE: Duration = Duration::from_secs(4);
 
-/// Where a recipient leads.
+/// The resolved destinations of a recipient.
 struct Route<'a> {
     state: &'a SpoolRecipient,
     mailboxes: Vec<MailboxId>,
     relay: Vec<RelayRecipient>,
-    /// Deputies, who get an invitation too.
+    /// The delegates who also receive an invitation.
     copies: Vec<MailboxId>,
-    /// Why it is not known yet which deputies get it.
+    /// The result to report if the delegates could not be determined.
     undecided: Option<Outcome>,
-    /// What the history says of a meeting, if that is known before any calendar is asked.
+    /// The tracking note for a meeting message, if it is known before any calendar is read.
     note: Option<String>,
 }
 
-/// An invitation, and whose calendars it is for: others only get to read it.
+/// An invitation and the mailboxes whose calendars it updates. Other mailboxes only receive the
+/// message.
 type Planned<'a> = Option<(&'a Arc<Invitation>, &'a BTreeSet<MailboxId>)>;
 
-/// Mailboxes by what `Delivered-To` says to their owners.
+/// Mailboxes grouped by the value of their `Delivered-To` field.
 type ByAddress = BTreeMap<Option<String>, BTreeMap<MailboxId, String>>;
 
-/// What became of each mailbox; those that are not named have the message, and no more is to be said.
+/// The result for each mailbox. A mailbox that is absent received the message and has no note.
 type Refused = HashMap<MailboxId, Outcome>;
 
 impl SenderContext {
-    /// Delivers to recipients of ours, each store's in one request. The id of the delivery is the same for each attempt
-    /// and each way, so that a crash before the outcome is recorded does not deliver twice.
+    /// Delivers to local recipients with one request per store. The delivery id is the same for
+    /// every attempt and every route, so a crash before the result is recorded cannot cause a
+    /// duplicate.
     pub(super) async fn deliver_here<'a>(
         &self,
         store: GroupId,
@@ -149,7 +155,7 @@ impl SenderContext {
         for route in routes {
             let own = || route.mailboxes.iter().filter_map(|mailbox| refused.get(mailbox));
             let mut copies = route.copies.iter().filter_map(|mailbox| refused.get(mailbox));
-            // the full mailbox of a deputy is nothing that the sender has to hear of
+            // A delegate's full mailbox is not reported to the sender.
             let waiting = copies.find(|outcome| matches!(outcome, Outcome::Waiting(_)));
             let waiting = waiting.or(route.undecided.as_ref()).cloned();
             let failed = own().find(|one| !matches!(one, Outcome::Delivered(_)));
@@ -177,7 +183,7 @@ impl SenderContext {
         let (mailboxes, relay, copies) = (Vec::new(), Vec::new(), Vec::new());
         let mut route = Route { state, mailboxes, relay, copies, undecided: None, note: None };
         for target in resolution.targets {
-            // which mailboxes here get it may be settled already
+            // The local mailboxes may already have been determined at acceptance.
             let target = if given.notify & MAILBOX == 0 { self.or_there(target) } else { target };
             match target {
                 Target::Mailbox(account) => route.mailboxes.push(MailboxId(account.0)),
@@ -198,7 +204,8 @@ impl SenderContext {
         Ok(route)
     }
 
-    /// Where the recipient leads now. What was settled when the message was accepted stays settled.
+    /// Resolves the recipient against the current directory, but keeps the decisions that were made
+    /// at acceptance.
     fn resolve(&self, given: &RelayRecipient) -> Resolution {
         if given.notify & MAILBOX == 0 {
             return self.directory.resolve(&given.address);
@@ -208,7 +215,7 @@ impl SenderContext {
         self.directory.resolve_user(&given.address, waiting)
     }
 
-    /// Delivers to mailboxes of one store.
+    /// Delivers to the mailboxes of one store.
     async fn hand_over(
         &self,
         target: GroupId,
@@ -320,18 +327,19 @@ impl SenderContext {
         refused
     }
 
-    /// The delivery of what an address of ours passes on: another one, with the same name in the log.
+    /// Returns the delivery id for a message forwarded by a local address. It differs from the
+    /// original id but has the same log id.
     fn forwarded(&self, delivery: DeliveryId, address: &str) -> DeliveryId {
         let whole = derived(&format!("{:032x} {address}", delivery.0));
         if self.stores.level() < ONE_NAME {
-            // another node may try the same with an older program
+            // Another node may attempt the same forward with an older release.
             return whole;
         }
         const LOW: u128 = u64::MAX as u128;
         DeliveryId((delivery.0 & !LOW) | (whole.0 & LOW))
     }
 
-    /// An address of ours that leads outside: a new entry of the same spool.
+    /// Forwards to the remote targets of a local address by adding an entry to the same spool.
     async fn forward(
         &self,
         store: GroupId,
@@ -361,7 +369,7 @@ impl SenderContext {
     }
 }
 
-/// What became of an invitation in the calendars of one recipient, which may be a group.
+/// Combines the calendar results of one recipient, which may be a group, into a tracking note.
 fn notes<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Option<String> {
     let notes = outcomes.filter_map(|outcome| match outcome {
         Outcome::Delivered(note) => note.as_deref(),
@@ -371,8 +379,8 @@ fn notes<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Option<String> {
     (!notes.is_empty()).then(|| format!("into the mailbox. {}", notes.join(" For others: ")))
 }
 
-/// The address by which the message came, if the owner of the mailbox is to be told. Where aliases were followed before, it is kept as the
-/// original recipient.
+/// Returns the address for the `Delivered-To` field, if the mailbox should get one. If aliases were
+/// expanded at acceptance, the address is stored as the original recipient.
 fn came_by(recipient: &RelayRecipient) -> Option<String> {
     match recipient.notify & MAILBOX {
         0 => Some(recipient.address.clone()),
@@ -380,7 +388,7 @@ fn came_by(recipient: &RelayRecipient) -> Option<String> {
     }
 }
 
-/// The delivery that an entry belongs to.
+/// Returns the delivery id of an entry.
 pub(super) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
     entry.delivery.unwrap_or_else(|| derived(&format!("{} {}", store.0, entry.id.0)))
 }
@@ -393,7 +401,7 @@ pub(super) fn out_of_reach(error: &StoreError) -> Outcome {
     }
 }
 
-/// The same for the same text, whichever run of the program asks: FNV-1a, 128 bits.
+/// Derives a delivery id from `text` with 128-bit FNV-1a, which is stable across restarts.
 pub(super) fn derived(text: &str) -> DeliveryId {
     const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;
     const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;

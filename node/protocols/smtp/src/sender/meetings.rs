@@ -1,7 +1,8 @@
-//! Invitations and answers at the door of a mailbox: what they say goes into the calendar by itself, and rooms answer.
+//! Processes iMIP messages at delivery: invitations and replies update the recipient's calendar
+//! automatically, and rooms reply to requests.
 //!
-//! The message waits in the spool until that is done, and what is stored has an id that comes from the delivery: a crash at any point neither
-//! loses nor doubles anything.
+//! The message stays in the spool until processing is complete, and all stored ids derive from the
+//! delivery. A crash at any point therefore neither loses nor duplicates anything.
 
 mod invitation;
 mod rooms;
@@ -24,14 +25,15 @@ use crate::serve::create_mailboxes;
 pub(super) use invitation::{Found, Invitation};
 pub(super) use rooms::Booked;
 
-/// Threads that work on calendars at the same time.
+/// The number of threads that process calendars concurrently.
 pub(super) const PLANNERS: usize = 2;
-/// How often a change is tried anew that somebody else came before.
+/// Maximum number of attempts at an update that conflicts with concurrent changes.
 const TRIES: usize = 8;
-/// Longest UID that names its object; others are named by a hash.
+/// Maximum length of a UID that is used as the object name. Longer UIDs are hashed.
 const MAX_NAME: usize = 200;
 
-/// Where an object with this UID lies: programs look for it there, too. Where something else has that name, another one.
+/// Returns the object name for a UID, which is also where clients look for the object. A hash is
+/// used if the UID is unsuitable or the name is taken.
 fn name_of(uid: &str, is_taken: bool) -> String {
     let is_plain = uid.len() <= MAX_NAME && !uid.contains('/') && !uid.contains(char::is_control);
     match is_plain && !uid.starts_with('.') && !is_taken {
@@ -40,12 +42,12 @@ fn name_of(uid: &str, is_taken: bool) -> String {
     }
 }
 
-/// Why a message leaves the calendar as it is, for the history.
+/// Returns the tracking note for a message that leaves the calendar unchanged.
 fn unchanged(why: impl std::fmt::Display) -> String {
     format!("The calendar stays as it is. {why}")
 }
 
-/// What follows from a message for a calendar.
+/// The calendar update that results from a message.
 struct Change {
     object: Vec<u8>,
     facts: Facts,
@@ -53,7 +55,7 @@ struct Change {
     mail: Vec<Outgoing>,
 }
 
-/// What it takes to find that out, away from the threads that serve.
+/// The state needed to compute calendar updates on a blocking thread.
 struct Planner {
     directory: Directory,
     zones: Zones,
@@ -62,7 +64,7 @@ struct Planner {
 }
 
 impl Planner {
-    /// The new object, and whether only answers are new in it.
+    /// Returns the merged object and whether only attendee replies have changed in it.
     fn merged(
         &self,
         account: AccountId,
@@ -80,14 +82,15 @@ impl Planner {
         }
     }
 
-    /// The error says why no calendar can keep it.
+    /// Builds the update for a merged object. The error explains why the object cannot be stored.
     fn change(&self, (object, quiet): (Vec<u8>, bool)) -> Result<Change, String> {
         let found = Calendar::parse(&object).and_then(|object| facts(&object, &self.zones));
         let facts = found.map_err(|error| error.to_string())?;
         Ok(Change { object, facts, quiet, mail: Vec::new() })
     }
 
-    /// What a message changes in somebody's calendar, or why nothing.
+    /// Returns the update that a message makes to an account's calendar, or the reason why it makes
+    /// none.
     fn plan(
         &self,
         account: AccountId,
@@ -103,7 +106,7 @@ impl Planner {
 }
 
 impl SenderContext {
-    /// Does work on calendars where it keeps no mail waiting.
+    /// Runs calendar work on a blocking thread, so that it does not delay other mail.
     async fn planning<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Planner) -> T + Send + 'static,
@@ -123,7 +126,7 @@ impl SenderContext {
         self.env.blocking(work).await
     }
 
-    /// What a message says about a meeting.
+    /// Extracts the iTIP content of a message.
     pub(super) async fn invitation(&self, message: &Message) -> Found {
         if !Found::is_possible(&message.0) {
             return Found::Nothing;
@@ -132,8 +135,8 @@ impl SenderContext {
         self.planning(move |_| Found::of(&message)).await.unwrap_or(Found::Nothing)
     }
 
-    /// Who gets a copy of what comes for the calendar of a person. The members of a shared mailbox read it there.
-    /// The error is why that is not known now.
+    /// Returns the delegates who receive a copy of a user's scheduling message. Members of a shared
+    /// mailbox get no copy, because they read it there. An error is temporary.
     pub(super) async fn deputies(
         &self,
         mailbox: MailboxId,
@@ -147,13 +150,14 @@ impl SenderContext {
         if deputies.is_empty() {
             return Ok(deputies);
         }
-        // answers and cancellations need not say that the meeting is private
+        // Replies and cancellations need not state that the meeting is private, so the stored event
+        // is checked.
         let known = self.calendar_with(mailbox, &invitation.uid).await?.and_then(|found| found.1);
         let is_private = known.is_some_and(|object| object.row.facts.flags & Facts::PRIVATE != 0);
         Ok(if is_private { Vec::new() } else { deputies })
     }
 
-    /// The deputies of a person, also those who are it through a group.
+    /// Returns a user's delegates, including the members of delegate groups.
     fn acting_for(&self, owner: AccountId) -> Vec<MailboxId> {
         let mut open = self.directory.deputies(owner);
         let is_person =
@@ -179,7 +183,8 @@ impl SenderContext {
         found
     }
 
-    /// Puts what a message says into the calendar of its recipient, and says what came of it. The error is why it has to wait.
+    /// Applies a scheduling message to the recipient's calendar and returns a tracking note. An
+    /// error means that delivery must be retried.
     pub(super) async fn schedule(
         &self,
         mailbox: MailboxId,
@@ -223,7 +228,7 @@ impl SenderContext {
                 Kept::Never(why) => return not(&why),
             }
         }
-        // the message itself is not held back for that
+        // Repeated conflicts do not delay the message itself.
         not("Others change the same event all the time.")
     }
 
@@ -232,7 +237,8 @@ impl SenderContext {
         made.await.map_err(|error| error.to_string())
     }
 
-    /// The calendar that has the event with this UID, or the first one, with the event. `None`: there is no mailbox.
+    /// Returns the event with this UID and its calendar, or the default calendar if there is no
+    /// such event. Returns `None` if the mailbox does not exist.
     async fn calendar_with(
         &self,
         mailbox: MailboxId,
@@ -300,11 +306,11 @@ impl SenderContext {
     }
 }
 
-/// What became of a change of a calendar.
+/// The result of storing a calendar update.
 enum Kept {
     Done,
-    /// Somebody else was faster: it is decided anew.
+    /// A concurrent change came first, so the update must be recomputed.
     Changed,
-    /// It will not do another time either.
+    /// The update was rejected permanently.
     Never(String),
 }

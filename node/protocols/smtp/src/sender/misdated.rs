@@ -1,6 +1,7 @@
-//! Entries that are put off for longer than anybody does that: the clock of the node that put them off was wrong, or ours is.
-//! Another node may be sending one of them just now, and it would say so again within [`HOLD`]. So one is taken once its time
-//! has stayed the same for that long, by a clock that only counts.
+//! Recovers entries whose due time lies further ahead than any retry delay, because the clock of
+//! this node or of the deferring node was wrong. Another node may be sending such an entry, but it
+//! would renew its lease within [`LEASE_DURATION`]. An entry is therefore taken once its due time
+//! has been unchanged for that long on the monotonic clock.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -8,22 +9,23 @@ use posthouse_cluster::Timestamp;
 
 use super::{in_flight::EntryId, work::HOLD};
 
-/// Most entries that are watched; others have their turn afterwards.
+/// Maximum number of tracked entries. Further entries are tracked when there is room.
 const MAX: usize = 10_000;
 
 #[derive(Default)]
 pub(super) struct Misdated {
-    /// When each is said to be due, and since when it is known to be.
+    /// The due time of each entry, and the monotonic time at which that value was first seen.
     seen: HashMap<EntryId, (Timestamp, Duration)>,
-    /// When it was last looked for those that did not come again.
+    /// The monotonic time at which stale entries were last removed.
     cleaned: Duration,
 }
 
 impl Misdated {
-    /// Whether nobody can be sending the entry, which is said to be due at `due`. `now` only counts.
+    /// Returns whether no node can be sending the entry, whose stored due time is `due`. `now` is
+    /// the monotonic clock.
     pub(super) fn is_free(&mut self, id: EntryId, due: Timestamp, now: Duration) -> bool {
         if self.seen.len() >= MAX && now.saturating_sub(self.cleaned) >= HOLD {
-            // those that are long free and did not come again are gone
+            // Entries that have long been unclaimed and have not reappeared have left the spool.
             self.seen.retain(|_, (_, since)| now.saturating_sub(*since) < 2 * HOLD);
             self.cleaned = now;
         }
@@ -52,7 +54,7 @@ mod tests {
         for (at, entry, due, free) in [
             (half, 1, 900, false),
             (half * 2, 1, 900, false),
-            (half * 2, 1, 901, false), // somebody holds it
+            (half * 2, 1, 901, false), // Another node has renewed the lease.
             (half * 3, 2, 900, false),
             (half * 3, 1, 901, false),
             (half * 4, 1, 901, true),

@@ -1,5 +1,6 @@
-//! The DNS servers of this node, asked in the order of `resolv.conf`, as the system does it. The fastest answer is not the
-//! right one: a server outside does not know the domains inside, and says so quickly.
+//! Queries this node's name servers in the order of `resolv.conf`, as the system resolver does. The
+//! fastest response is not necessarily correct: an external server does not know internal domains
+//! and says so quickly.
 
 use std::{
     fs,
@@ -23,22 +24,23 @@ use hickory_resolver::{
 };
 use parking_lot::Mutex;
 
-/// Names that the system knows without DNS.
+/// The file of names that the system resolves without DNS.
 const HOSTS: &str = "/etc/hosts";
-/// Most servers that are asked, as in the system's resolver.
+/// Maximum number of servers used, as in the system resolver.
 const MAX_SERVERS: usize = 3;
-/// Most rounds through all of them, and the longest wait for one.
+/// Upper limits for the `attempts` and `timeout` options.
 const MAX_ROUNDS: u32 = 5;
 const MAX_WAIT: u32 = 30;
 
-/// What DNS says about a name.
+/// The result of a DNS query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// At least one.
+    /// At least one record was found.
     Records(Vec<RData>),
-    /// There are none. `doubt` is why somebody else may know of some: a server that comes first did not answer.
+    /// No records were found. `unanswered` holds the error of an earlier server that did not
+    /// respond and may have records.
     None { exists: bool, doubt: Option<String> },
-    /// Nobody answers at the moment.
+    /// No server responds at the moment.
     Unavailable(String),
 }
 
@@ -46,7 +48,7 @@ struct Server {
     ip: IpAddr,
     port: u16,
     dns: TokioResolver,
-    /// It did not answer the last question, and is asked after the others.
+    /// The server did not respond to the last query and is tried after the others.
     silent: AtomicBool,
 }
 
@@ -56,12 +58,12 @@ struct Setup {
     rounds: u32,
 }
 
-/// The file that names the servers, and what was read last.
+/// The path of the resolver configuration file and its last known content.
 struct Followed {
     path: PathBuf,
     port: u16,
     text: Vec<u8>,
-    /// When the table of hosts was changed.
+    /// The modification time of the hosts file.
     hosts: Option<SystemTime>,
 }
 
@@ -70,16 +72,17 @@ struct Known {
     followed: Option<Followed>,
 }
 
-/// Cheap to clone.
+/// The name servers of this node. Cloning is cheap.
 #[derive(Clone)]
 pub(super) struct NameServers(Arc<Mutex<Known>>);
 
 impl NameServers {
-    /// Those that a file like `/etc/resolv.conf` names, followed when it changes.
+    /// Uses the servers listed in a file such as `/etc/resolv.conf`, and reloads the file when it
+    /// changes.
     pub(super) fn of_file(path: &Path, port: u16) -> Result<Self, String> {
         let text = fs::read(path).unwrap_or_default();
         let setup = setup_of(&text, port)?;
-        // resolv.conf(5): without any it is the one of this machine
+        // If no server is listed, resolv.conf(5) specifies the local machine.
         let setup = match setup {
             Some(setup) => setup,
             None => Setup::new(&[SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port)], 5, 2)?,
@@ -88,7 +91,7 @@ impl NameServers {
         Ok(Self(Arc::new(Mutex::new(Known { setup, followed: Some(followed) }))))
     }
 
-    /// One that never changes.
+    /// Uses a single, fixed server.
     pub(super) fn at(server: SocketAddr) -> Result<Self, String> {
         let setup = Setup::new(&[server], 5, 2)?;
         Ok(Self(Arc::new(Mutex::new(Known { setup, followed: None }))))
@@ -103,17 +106,17 @@ impl NameServers {
         setup.clone()
     }
 
-    /// The first server that answered its last question.
+    /// Returns a resolver for the first server that responded to its last query.
     pub(super) fn first(&self) -> Option<TokioResolver> {
         self.setup().first().map(|server| server.dns.clone())
     }
 
-    /// Where it is.
+    /// Returns the address of the first server that responded to its last query.
     pub(super) fn first_address(&self) -> Option<SocketAddr> {
         self.setup().first().map(|server| SocketAddr::new(server.ip, server.port))
     }
 
-    /// Asks for records of one kind.
+    /// Queries the records of one type.
     pub(super) async fn lookup(&self, name: &Name, kind: RecordType) -> Answer {
         let Setup { servers, rounds } = self.setup();
         let silent = |server: &Server| server.silent.load(Ordering::Relaxed);
@@ -144,7 +147,7 @@ impl NameServers {
                 Err(error) if is_empty(&error) => return none(true),
                 Err(error) => error,
             };
-            // who does not answer for this name has no say about it
+            // A server that refuses the query casts no doubt on a later negative answer.
             let known = (!is_refusal(&error)).then(|| problem(server, &error.to_string()));
             if let Some(slot) = problems.get_mut(*at) {
                 *slot = known;
@@ -158,7 +161,8 @@ impl NameServers {
 }
 
 impl Followed {
-    /// Reads the file again. One without servers is being written just now.
+    /// Reloads the file. A file without servers is ignored, because it is in the middle of being
+    /// written.
     fn update(&mut self, setup: &mut Setup) {
         let Ok(text) = fs::read(&self.path) else { return };
         let hosts = changed(HOSTS);
@@ -204,7 +208,8 @@ impl Setup {
     }
 }
 
-/// `None` if the text names no server. Lines that make no sense are left out, as the system does it.
+/// Parses resolver configuration, skipping invalid lines as the system resolver does. Returns
+/// `None` if no server is listed.
 fn setup_of(text: &[u8], port: u16) -> Result<Option<Setup>, String> {
     let (config, _) = resolv_conf::Config::parse_with_errors(text);
     let servers = config.nameservers.iter().take(MAX_SERVERS);
@@ -219,18 +224,18 @@ fn changed(path: &str) -> Option<SystemTime> {
     fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
 }
 
-/// Whether the server said something, be it an error.
+/// Returns whether the server responded, even if with an error.
 const fn is_answer(error: &NetError) -> bool {
     matches!(error, NetError::Dns(_))
 }
 
-/// The server has no answers for this host, or for such questions.
+/// Returns whether the server refuses this client or this type of query.
 const fn is_refusal(error: &NetError) -> bool {
     use ResponseCode::{NotImp, Refused};
     matches!(error, NetError::Dns(DnsError::ResponseCode(Refused | NotImp)))
 }
 
-/// An answer without records that is not an error of the server.
+/// Returns whether the response is NOERROR without records (NODATA).
 fn is_empty(error: &NetError) -> bool {
     matches!(error, NetError::Dns(DnsError::NoRecordsFound(none)) if none.response_code == ResponseCode::NoError)
 }

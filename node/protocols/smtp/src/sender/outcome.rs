@@ -1,27 +1,28 @@
-//! What became of a recipient, and when it is tried again.
+//! Delivery results and the retry schedule.
 
 use std::time::Duration;
 
 use posthouse_cluster::env::Random;
 
-/// Why a recipient did not get the message.
+/// The reason why delivery to a recipient failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
-    /// Enhanced status code.
+    /// The enhanced status code.
     pub(crate) status: String,
-    /// In words, for the administrator and for reports. Printable.
+    /// A printable description for administrators and DSNs.
     pub(crate) text: String,
-    /// The host that said so; `None` if it was found out here.
+    /// The host that reported the failure, or `None` if it was detected locally.
     pub(crate) remote: Option<String>,
 }
 
 impl Failure {
-    /// A cause that was found out here.
+    /// Creates a failure that was detected locally.
     pub(crate) fn own(status: &str, text: impl Into<String>) -> Self {
         Self { status: status.to_owned(), text: text.into(), remote: None }
     }
 
-    /// The same, said in clear by a host that offers TLS: with TLS it may think otherwise.
+    /// Converts a permanent failure into a temporary one. This applies after a fallback to
+    /// plaintext, because the host may accept the message over TLS.
     pub(crate) fn for_now(mut self) -> Self {
         if let Some(rest) = self.status.strip_prefix('5') {
             self.status = format!("4{rest}");
@@ -31,29 +32,31 @@ impl Failure {
     }
 }
 
-/// What became of a recipient in one attempt.
+/// The result of one delivery attempt for a recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It is in a mailbox here; with what became of it in calendars, if it is about a meeting.
+    /// The message is in a local mailbox. For a meeting message, the note describes the effect on
+    /// calendars.
     Delivered(Option<String>),
-    /// The next hop took it.
+    /// The next hop accepted the message.
     Sent {
-        /// Its name.
+        /// The name of the next hop.
         host: String,
-        /// It sends reports itself.
+        /// The next hop supports the DSN extension and sends the notifications itself.
         reports: bool,
     },
-    /// Never.
+    /// Delivery failed permanently.
     Failed(Failure),
-    /// Not now.
+    /// Delivery failed temporarily.
     Deferred(Failure),
-    /// Not now, because a part of the domain is out of reach: tried again soon.
+    /// A part of the cluster is unreachable. Delivery is retried on the short schedule.
     Waiting(Failure),
-    /// Not tried: another node leads the spool now.
+    /// Delivery was not attempted, because another node now leads the spool.
     Untried,
 }
 
-/// Pauses between attempts; the last one repeats. A fifth more or less by chance, so that entries do not stay in step.
+/// The delays between attempts. The last delay repeats. A jitter of ±20% keeps entries from being
+/// retried in lockstep.
 pub(crate) const SCHEDULE: [Duration; 7] = [
     Duration::from_secs(60),
     Duration::from_secs(5 * 60),
@@ -64,7 +67,7 @@ pub(crate) const SCHEDULE: [Duration; 7] = [
     Duration::from_secs(4 * 3600),
 ];
 
-/// Pauses while a part of the domain is out of reach; the last one repeats.
+/// The delays between attempts while a part of the cluster is unreachable. The last delay repeats.
 const SHORT_SCHEDULE: [Duration; 4] = [
     Duration::from_secs(3),
     Duration::from_secs(10),
@@ -72,19 +75,20 @@ const SHORT_SCHEDULE: [Duration; 4] = [
     Duration::from_secs(45),
 ];
 
-/// The pause after so many attempts that ended as [`Outcome::Waiting`].
+/// Returns the delay after `attempts` attempts that ended in [`DeliveryOutcome::StoreUnavailable`].
 pub(crate) fn short_pause(attempts: u32) -> Duration {
     step(&SHORT_SCHEDULE, attempts)
 }
 
-/// The pause after so many attempts (at least 1) by a table.
+/// Returns the delay that `schedule` specifies after `attempts` attempts (at least 1).
 fn step(schedule: &[Duration], attempts: u32) -> Duration {
     let step = usize::try_from(attempts.saturating_sub(1)).unwrap_or(usize::MAX);
     schedule.get(step).or(schedule.last()).copied().unwrap_or_default()
 }
 
 impl Outcome {
-    /// All pauses of so many attempts that ended like this one: how long it has been tried, whatever clocks say.
+    /// Returns the sum of the delays of `attempts` attempts with this result. It measures how long
+    /// delivery has been retried without relying on a clock.
     pub(super) fn tried_for(&self, attempts: u32) -> Duration {
         let schedule = match self {
             Self::Waiting(_) => &SHORT_SCHEDULE[..],
@@ -96,10 +100,11 @@ impl Outcome {
     }
 }
 
-/// The pause after so many failed attempts (at least 1).
+/// Returns the delay before the next attempt, with jitter, after `attempts` failed attempts (at
+/// least 1).
 pub(crate) fn pause(attempts: u32, random: &dyn Random) -> Duration {
     let base = step(&SCHEDULE, attempts);
-    // 80 % to 120 %
+    // The jitter ranges from 80% to 120%.
     let percent = 80 + (random.u64() % 41) as u32;
     base * percent / 100
 }

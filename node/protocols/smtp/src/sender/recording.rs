@@ -1,4 +1,4 @@
-//! Recording what became of recipients, and writing the reports about it.
+//! Records delivery results in the spool together with their DSNs.
 
 use std::time::Duration;
 
@@ -20,23 +20,24 @@ use crate::{
     serve::{create_mailboxes, parse_remote},
 };
 
-/// Pause before the store is asked again.
+/// The delay before a request to the store is retried.
 const AGAIN: Duration = Duration::from_secs(2);
 
-/// How a report reaches the sender.
+/// The route by which a DSN reaches the sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
-    /// Into the mailbox, if it is in the same store.
+    /// The DSN is delivered directly, if the sender's mailbox is in the same store.
     Mailbox,
-    /// By the spool, which finds everybody.
+    /// The DSN is queued in the spool, which can reach any recipient.
     Spool,
-    /// Not at all.
+    /// No DSN is sent.
     Nowhere,
 }
 
 impl Work<'_> {
-    /// Records outcomes and spools the report in one step. What the next hop took must not be forgotten while this
-    /// program runs: repeated until the store has it, if need be without the report.
+    /// Records the results and queues the DSN atomically. A next hop's acceptance must not be lost
+    /// while this process runs, so the update is retried until the store has it, without the DSN if
+    /// necessary.
     pub(super) async fn record(&self, record: Record, due: Timestamp) {
         let original =
             if record.reported.is_empty() { Bytes::new() } else { self.original().await };
@@ -50,9 +51,9 @@ impl Work<'_> {
                 report: report.map(Box::new),
             };
             match self.context.insist(self.store, request).await {
-                // not found: an administrator has removed it
+                // `NotFound` means that an administrator has removed the entry.
                 Some(Response::Done | Response::Refused(Refusal::NotFound)) | None => return,
-                // the sender's mailbox is on its way to another store
+                // The sender's mailbox is being moved to another store.
                 Some(Response::Refused(refusal)) if refusal.is_passing() => {}
                 Some(other) => {
                     tracing::error!(target: "error", id = self.entry.id.0, ?other, ?way, "the outcome of a delivery is refused");
@@ -61,7 +62,7 @@ impl Work<'_> {
         }
     }
 
-    /// The message that is reported about; empty if it cannot be read any more.
+    /// Returns the original message for the DSN, or an empty message if it cannot be read.
     async fn original(&self) -> Bytes {
         loop {
             match self.message().await {
@@ -100,7 +101,8 @@ impl Work<'_> {
         Some(Report { local, relay, message: Message(Bytes::from(bytes)) })
     }
 
-    /// Who gets a report: mailboxes of the same store, and others by the spool.
+    /// Returns the recipients of a DSN: mailboxes in the same store, and addresses that go through
+    /// the spool.
     fn addressees(&self, way: Way) -> (Vec<LocalRecipient>, Vec<RelayRecipient>) {
         let sender = &self.entry.envelope.sender;
         let to = |address: &str| {
@@ -133,7 +135,7 @@ impl SenderContext {
         Patience { delay: hours(key::QUEUE_DELAY_HOURS), give_up: hours(key::QUEUE_GIVE_UP_HOURS) }
     }
 
-    /// Waits a moment; false if the service ends meanwhile.
+    /// Waits for the retry delay. Returns `false` if the service shuts down in the meantime.
     pub(super) async fn pause(&self) -> bool {
         tokio::select! {
             () = self.env.clock.sleep(AGAIN) => true,
@@ -141,7 +143,8 @@ impl SenderContext {
         }
     }
 
-    /// A sender may never have got mail: the store would drop the report.
+    /// Creates the mailboxes that receive a DSN. A sender who has never received mail has no
+    /// mailbox, and the store would drop the DSN.
     async fn make_mailboxes(&self, report: Option<&Report>) {
         let local = report.iter().flat_map(|report| &report.local);
         let mailboxes = local.map(|recipient| recipient.mailbox);
@@ -151,7 +154,8 @@ impl SenderContext {
         }
     }
 
-    /// Repeats a request with one id until there is an answer; `None` when the service ends.
+    /// Retries a request with the same request id until the store responds. Returns `None` if the
+    /// service shuts down.
     async fn insist(&self, store: GroupId, request: Request) -> Option<Response> {
         let id = RequestId(self.env.random.u128());
         let call = Call { id, at: self.env.clock.now(), request };

@@ -1,4 +1,5 @@
-//! Relay hosts: mail for outside goes there, whatever DNS says of its domain; and servers that have a part of a domain's recipients.
+//! Relay hosts (smart hosts), which receive outbound mail regardless of MX records, and the other
+//! servers of split domains.
 
 use std::sync::Arc;
 
@@ -8,24 +9,25 @@ use posthouse_directory::{Relay, RelayDkim, RelayTls};
 
 use super::{SenderContext, tls};
 
-/// What both sides say, without passwords.
+/// The lines of an SMTP session in both directions, without passwords.
 pub(super) type Talk = Arc<Mutex<Vec<String>>>;
 
-/// One that can be connected to.
+/// The connection parameters of a relay host.
 pub(super) struct RelayTo {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) protection: RelayTls,
     pub(super) tls: Arc<rustls::ClientConfig>,
-    /// Name and password.
+    /// The user name and password.
     pub(super) account: Option<(String, String)>,
     pub(super) dkim: RelayDkim,
-    /// Whoever wants to see what is said.
+    /// Receives the session transcript, if one was requested.
     pub(super) talk: Option<Talk>,
 }
 
 impl RelayTo {
-    /// The error is what an administrator has to mend.
+    /// Builds the parameters from the stored configuration. An error describes a problem that an
+    /// administrator must fix.
     pub(super) fn of(relay: Relay, auth: Option<&Authenticator>) -> Result<Self, String> {
         let Relay { host, port, tls: protection, ca, user, password, dkim } = relay;
         let tls = tls::checked(&ca)?;
@@ -42,7 +44,8 @@ impl RelayTo {
 }
 
 impl SenderContext {
-    /// The server for a domain's mail: where its other recipients are if it is ours, else the relay host for mail of this envelope sender.
+    /// Returns the fixed next hop for a domain: the other server if it is a local split domain, and
+    /// otherwise the relay host for this envelope sender.
     pub(super) fn relay(&self, domain: &str, sender: &str) -> Result<Option<RelayTo>, String> {
         let relay = match self.directory.domain_named(domain) {
             Some(ours) => self.directory.elsewhere(ours.id),

@@ -1,4 +1,5 @@
-//! From outcomes to what is recorded, and the report that goes with it. No IO.
+//! Converts delivery results into a spool update: retry times, expiry, bounces and other DSNs. This
+//! module performs no I/O.
 
 use std::time::Duration;
 
@@ -8,12 +9,12 @@ use posthouse_store::{SpoolEntry, SpoolOutcome, SpoolRecipient};
 use super::outcome::{Failure, Outcome, pause, short_pause};
 use crate::message::{ReportAction, Reported};
 
-/// NOTIFY bits (RFC 3461 §4.1).
+/// The NOTIFY bits (RFC 3461 §4.1).
 const SUCCESS: u8 = 1;
 const FAILURE: u8 = 2;
 const DELAY: u8 = 4;
 
-/// When senders are told and when it ends.
+/// The message ages at which a delay warning is sent and at which the message expires.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
     pub(super) delay: Duration,
@@ -21,25 +22,26 @@ pub(super) struct Patience {
 }
 
 impl Patience {
-    /// How old a message is that was tried for so long, and whether it is given up. A clock alone never ends it, be it that
-    /// of the node that accepted it or ours: at least half of the attempts of that time must have been made, too.
+    /// Returns the age of a message and whether it has expired. A wrong clock alone, on this node
+    /// or the accepting one, cannot expire a message: the attempts made must also cover at least
+    /// half of the lifetime.
     fn is_over(self, accepted: Timestamp, now: Timestamp, tried: Duration) -> (Duration, bool) {
         let age = if accepted > now { tried } else { now.since(accepted) };
         (age, age >= self.give_up && tried.saturating_mul(2) >= self.give_up)
     }
 }
 
-/// What is recorded for some recipients of an entry.
+/// The changes to record for some recipients of an entry.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
     pub(super) outcomes: Vec<(String, SpoolOutcome)>,
     pub(super) reported: Vec<Reported>,
-    /// When the deferred ones are tried again; the earliest of them.
+    /// The earliest retry time among the deferred recipients.
     pub(super) due: Option<Timestamp>,
 }
 
 impl Record {
-    /// Judges the outcomes of an attempt that ended at `now`.
+    /// Builds the update for an attempt that ended at `now`.
     pub(super) fn of(
         entry: &SpoolEntry,
         results: &[(&SpoolRecipient, Outcome)],
@@ -51,7 +53,7 @@ impl Record {
         for (state, outcome) in results {
             record.add(entry, state, outcome, patience, now, random);
         }
-        // RFC 3461 §6.1: never a report about a report
+        // A DSN is never sent for a message with the null sender (RFC 3461 §6.1).
         if entry.envelope.sender.is_empty() {
             record.reported.clear();
         }
@@ -110,7 +112,7 @@ impl Record {
                     Outcome::Waiting(_) => short_pause(attempts),
                     _ => pause(attempts, random),
                 });
-                // the last attempt comes when the time is up, not hours later
+                // The last attempt is made at the expiry time, not hours after it.
                 let end = entry.accepted.after(patience.give_up);
                 let again = if end > now { again.min(end) } else { again };
                 let again = again.max(now.after(Duration::from_secs(1)));
@@ -198,20 +200,21 @@ mod tests {
         let failed = || Outcome::Failed(Failure::own("5.1.1", "no"));
         let deferred = || Outcome::Deferred(Failure::own("4.2.0", "later"));
         let sent = |reports| Outcome::Sent { host: "mx".into(), reports };
-        // outcome, hours, notify, sender, told of delay before → report, done
+        // The columns are outcome, hours, NOTIFY, sender, earlier delay warning, expected DSN and
+        // expected completion.
         for (outcome, hours, notify, sender, told, report, done) in [
             (failed(), 0, 6, "s@y", false, Some(Failed), true),
             (failed(), 0, 0, "s@y", false, None, true),
-            (failed(), 0, 6, "", false, None, true), // never about a report
+            (failed(), 0, 6, "", false, None, true), // A DSN never causes another DSN.
             (deferred(), 1, 6, "s@y", false, None, false),
             (deferred(), 4, 6, "s@y", false, Some(Delayed), false),
             (deferred(), 4, 2, "s@y", false, None, false),
-            (deferred(), 5, 6, "s@y", true, None, false), // once
+            (deferred(), 5, 6, "s@y", true, None, false), // The delay warning is sent only once.
             (deferred(), 100, 6, "s@y", true, Some(Failed), true),
             (deferred(), 100, 6, "", true, None, true),
             (sent(false), 0, 6, "s@y", false, None, true),
             (sent(false), 0, 7, "s@y", false, Some(Relayed), true),
-            (sent(true), 0, 7, "s@y", false, None, true), // the next hop reports
+            (sent(true), 0, 7, "s@y", false, None, true), // The next hop sends the DSN.
             (Outcome::Delivered(None), 0, 1, "s@y", false, Some(Delivered), true),
             (Outcome::Delivered(None), 0, 6, "s@y", false, None, true),
         ] {
@@ -236,14 +239,15 @@ mod tests {
         const YEAR: u64 = 8_766;
         let deferred = || Outcome::Deferred(Failure::own("4.2.0", "later"));
         let waiting = || Outcome::Waiting(Failure::own("4.4.1", "out of reach"));
-        // outcome, accepted and tried at (hours), attempts before → given up, next attempt in at most so many hours
+        // The columns are outcome, acceptance and attempt times in hours, earlier attempts,
+        // expected expiry and maximum hours until the next attempt.
         for (outcome, hours, attempts, over, pause) in [
-            (deferred(), (0, 100), 0, false, 1), // greylisted at first
+            (deferred(), (0, 100), 0, false, 1), // The first attempt was greylisted.
             (deferred(), (0, YEAR), 10, false, 4),
             (deferred(), (0, YEAR), 18, true, 0),
-            (deferred(), (YEAR, 0), 10, false, 4), // accepted by a clock that was ahead
+            (deferred(), (YEAR, 0), 10, false, 4), // The clock of the accepting node was ahead.
             (deferred(), (YEAR, 0), 31, true, 0),
-            (waiting(), (0, YEAR), 100, false, 1), // a line was cut for an hour
+            (waiting(), (0, YEAR), 100, false, 1), // The network was partitioned for an hour.
             (waiting(), (0, 100), 9_000, true, 0),
         ] {
             let record = judge(outcome.clone(), hours, attempts, 6, "s@y", true);

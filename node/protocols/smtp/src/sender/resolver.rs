@@ -1,4 +1,4 @@
-//! Next hops of a domain (RFC 5321 §5.1, RFC 7505).
+//! Resolves the next hops of a domain (RFC 5321 §5.1, RFC 7505).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -12,68 +12,68 @@ use hickory_resolver::{
 
 use super::name_servers::{Answer, NameServers};
 
-/// Most MX hosts of a domain that are looked at.
+/// Maximum number of MX hosts considered for a domain.
 const MAX_HOSTS: usize = 20;
-/// Most addresses of one host.
+/// Maximum number of addresses used for one host.
 const MAX_ADDRESSES: usize = 8;
 
-/// DNS, as handed in. Cheap to clone.
+/// The DNS resolver. Cloning is cheap.
 #[derive(Clone)]
 pub struct Resolver(NameServers);
 
-/// Where mail for a domain goes.
+/// The result of the MX lookup for a domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NextHops {
-    /// Hosts, best first; those of equal preference in the order of the answer.
+    /// The hosts in order of preference. Hosts of equal preference keep the order of the DNS
+    /// response.
     Hosts(Vec<String>),
-    /// A null MX: the domain takes no mail.
+    /// The domain has a null MX and accepts no mail.
     NullMx,
-    /// There is no such domain, or it has neither MX nor address.
+    /// The domain does not exist, or it has neither MX nor address records.
     NoDomain,
-    /// This host is the best next hop: the mail would come back.
+    /// This host is the most preferred MX, so the mail would loop.
     Loop,
-    /// DNS has no answer at the moment.
+    /// The lookup failed temporarily.
     Unavailable(String),
 }
 
-/// What DNS says about a name.
+/// The result of a DNS lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Found {
-    /// At least one record.
+    /// At least one record was found.
     Records(Vec<RData>),
-    /// There is none.
     Nothing,
-    /// Nobody answers at the moment, and why.
+    /// The lookup failed temporarily with this error.
     Unknown(String),
 }
 
 impl Resolver {
-    /// With the servers that the system is set up for, also when that changes.
+    /// Uses the system's name servers and follows changes to their configuration.
     pub fn system() -> Result<Self, String> {
         Self::of_file(Path::new("/etc/resolv.conf"), 53)
     }
 
-    /// With the servers that a file names in the way of `resolv.conf`, at a port of the test's own.
+    /// Uses the servers listed in a file in `resolv.conf` format. Tests can choose the port.
     pub fn of_file(path: &Path, port: u16) -> Result<Self, String> {
         NameServers::of_file(path, port).map(Self)
     }
 
-    /// With one server, for tests and for nodes with a DNS server of their own.
+    /// Uses a single server, for tests and for nodes with a dedicated name server.
     pub fn at(server: SocketAddr) -> Result<Self, String> {
         NameServers::at(server).map(Self)
     }
 
-    /// Where that server is.
+    /// Returns the address of the first responsive server.
     pub(crate) fn first_address(&self) -> Option<SocketAddr> {
         self.0.first_address()
     }
 
-    /// The first server that answers, for what asks DNS by itself.
+    /// Returns a resolver for the first responsive server, for code that makes its own DNS queries.
     pub(crate) fn first(&self) -> Option<TokioResolver> {
         self.0.first()
     }
 
-    /// Hosts to try for `domain`; `own` is what this host calls itself.
+    /// Returns the hosts to try for `domain`. `own_host` is the name of this host.
     pub(crate) async fn next_hops(&self, domain: &str, own: &str) -> NextHops {
         let Some(name) = absolute(domain) else { return NextHops::NoDomain };
         let records = match self.0.lookup(&name, RecordType::MX).await {
@@ -93,7 +93,7 @@ impl Resolver {
             return NextHops::NullMx;
         }
         hosts.sort_by_key(|(preference, _)| *preference);
-        // RFC 5321 §5.1: of the hosts, only those that are better than this one
+        // Only hosts that are preferred over this one may be used (RFC 5321 §5.1).
         let own_preference = hosts.iter().find(|(_, host)| host == own).map(|(p, _)| *p);
         hosts.retain(|(p, host)| !host.is_empty() && own_preference.is_none_or(|own| *p < own));
         hosts.truncate(MAX_HOSTS);
@@ -101,7 +101,8 @@ impl Resolver {
         if hosts.is_empty() { NextHops::Loop } else { NextHops::Hosts(hosts) }
     }
 
-    /// Without MX the domain itself is the host, if it has an address.
+    /// Applies the implicit MX rule: a domain without MX records is its own mail host if it has an
+    /// address.
     async fn implicit(&self, domain: &str, own: &str) -> NextHops {
         if domain == own {
             return NextHops::Loop;
@@ -113,7 +114,7 @@ impl Resolver {
         }
     }
 
-    /// Records of one kind.
+    /// Looks up the records of one type.
     pub(crate) async fn find(&self, name: &str, kind: RecordType) -> Found {
         let Some(name) = absolute(name) else { return Found::Nothing };
         match self.0.lookup(&name, kind).await {
@@ -125,7 +126,7 @@ impl Resolver {
         }
     }
 
-    /// Texts of a name; none if nobody knows any now.
+    /// Returns the TXT records of a name. The result is also empty if the lookup fails.
     pub(crate) async fn texts(&self, name: &str) -> Vec<String> {
         let Some(name) = absolute(name) else { return Vec::new() };
         let Answer::Records(records) = self.0.lookup(&name, RecordType::TXT).await else {
@@ -138,7 +139,7 @@ impl Resolver {
         records.iter().filter_map(text).collect()
     }
 
-    /// Addresses of a host; none if it has none. The error is temporary.
+    /// Returns the addresses of a host, which may be none. An error is temporary.
     pub(crate) async fn addresses(&self, host: &str) -> Result<Vec<IpAddr>, String> {
         let Some(name) = absolute(host) else { return Ok(Vec::new()) };
         let (mut addresses, mut problem) = (Vec::new(), None);

@@ -1,4 +1,5 @@
-//! Copies of what members and deputies have sent, for the sent mail of the mailbox whose address it has.
+//! Saves a copy of mail sent by a delegate or a shared mailbox member in the Sent folder of the
+//! mailbox that owns the address.
 
 use posthouse_directory::AccountId;
 use posthouse_store::{
@@ -13,7 +14,8 @@ use super::{
 };
 
 impl SenderContext {
-    /// It is a delivery of its own: the same mailbox may get the message as a recipient, too.
+    /// Delivers the copy to the Sent folder. The copy has its own delivery id, because the same
+    /// mailbox may also be a recipient.
     pub(super) async fn keep_sent(
         &self,
         (delivery, entry): (DeliveryId, &SpoolEntry),

@@ -1,4 +1,5 @@
-//! Mail of our users is signed when it leaves: it has its last form then, and a queue can be older than a key.
+//! DKIM signing. Mail from local users is signed when it is sent, because only then is it in its
+//! final form, and a queued message can be older than the key.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -9,17 +10,18 @@ use posthouse_mime::{Header, addresses};
 
 use super::SenderContext;
 
-/// How long it counts whether DNS has the records of a key.
+/// How long the result of checking a key's DNS records is cached.
 const LOOKED: Duration = Duration::from_secs(600);
 
-/// Of a domain: when its records were looked for, and with what it signs if they are there.
+/// For each domain, the time of the last DNS check, and the signer if the records are published.
 type Known = HashMap<DomainId, (Duration, Option<Arc<Signer>>)>;
 
-/// What is known of the keys of our domains.
+/// The cache of DKIM signers for local domains.
 #[derive(Default)]
 pub(super) struct Signing(Mutex<Known>);
 
-/// Whether one of our users, devices or calendars has written a message: nobody else can write these fields.
+/// Returns whether a local user, device or calendar originated the message. No other sender can
+/// produce these header fields.
 pub(super) fn is_of_user(header: &Header<'_>) -> bool {
     header.all("X-Posthouse-Sender").next().is_some()
         || header.all("Received").next().is_some_and(|field| {
@@ -31,7 +33,8 @@ pub(super) fn is_of_user(header: &Header<'_>) -> bool {
 }
 
 impl SenderContext {
-    /// The signatures of a message that one of our users has written; empty: there are none.
+    /// Returns the DKIM-Signature fields for a locally submitted message, or an empty string if it
+    /// is not signed.
     pub(super) async fn signatures(&self, message: &[u8], dkim: RelayDkim) -> String {
         let sign = match dkim {
             RelayDkim::Both => Signer::sign,
@@ -53,7 +56,7 @@ impl SenderContext {
         })
     }
 
-    /// Nothing is signed with a key before the world can check it.
+    /// Returns the signer for a domain. A key is not used until its public key is published in DNS.
     async fn signer(&self, domain: DomainId, name: &str) -> Option<Arc<Signer>> {
         let now = self.env.clock.monotonic();
         let known = self.signing.0.lock().get(&domain).cloned();
@@ -74,7 +77,7 @@ impl SenderContext {
         if are_there { Signer::new(name, &keys).ok().map(Arc::new) } else { None }
     }
 
-    /// Whether others can check what these keys sign.
+    /// Returns whether DNS publishes all of these keys, so that others can verify the signatures.
     pub async fn are_in_dns(&self, domain: &str, keys: &Keys) -> bool {
         let Ok(records) = keys.records() else { return false };
         for record in records {
@@ -88,7 +91,7 @@ impl SenderContext {
     }
 }
 
-/// Name of a domain's keys among the directory's secrets.
+/// Returns the name of the directory secret that holds a domain's DKIM keys.
 pub fn secret_name(domain: DomainId) -> String {
     format!("dkim.{}", domain.0)
 }

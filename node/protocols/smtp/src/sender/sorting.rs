@@ -1,7 +1,8 @@
-//! Rules of users, of their domain and of the administrator (Sieve) at the door of a mailbox.
+//! Runs the Sieve scripts of the administrator, the domain and the user at local delivery.
 //!
-//! Whatever is sent because of them has an id that comes from the delivery: who tries again sends nothing twice. Rules never lose mail: where
-//! one fails, the message stays where it would have gone, and its owner is told.
+//! Every message that a script generates has an id derived from the delivery, so a retry sends
+//! nothing twice. Scripts never lose mail: if one fails, the message goes to its default folder and
+//! the mailbox owner is notified.
 
 use std::time::Duration;
 
@@ -28,22 +29,22 @@ use crate::{
     serve::{OF_DEVICE, Placing, create_mailboxes},
 };
 
-/// Name of the space in which it is noted what was done once.
+/// The ephemeral key space that records actions which must happen only once.
 const DONE: &str = "mail rules";
 const DAY: u64 = 24 * 3_600_000;
-/// Written into what rules pass on, so that it does not go round in circles.
+/// The header field that is added to redirected mail to detect loops.
 const LOOP: &str = "X-Loop";
 
-/// The key that seals senders of what is passed on.
+/// Returns the key that authenticates SRS addresses.
 pub(crate) fn srs_key(auth: &Authenticator) -> Option<[u8; 32]> {
     let secret = auth.secret(SRS_SECRET)?;
     secret.get(..32)?.try_into().ok()
 }
 
-/// Its name among the directory's secrets.
+/// The name of the directory secret that holds the SRS key.
 pub const SRS_SECRET: &str = "srs";
 
-/// What scripts of an owner may ask.
+/// The mailbox state that an owner's scripts can query.
 struct Known {
     directory: Directory,
     owner: AccountId,
@@ -95,19 +96,20 @@ impl Answers for Known {
     }
 }
 
-/// A message at the door of a mailbox.
+/// A message that is being delivered to one mailbox.
 pub(super) struct Arriving<'a> {
     pub(super) store: GroupId,
     pub(super) delivery: DeliveryId,
     pub(super) entry: &'a SpoolEntry,
     pub(super) mailbox: MailboxId,
-    /// The address that it came for.
+    /// The recipient address.
     pub(super) address: &'a str,
     pub(super) message: &'a Message,
 }
 
 impl SenderContext {
-    /// Where the rules put a message; nowhere: they throw it away. The error is why it has to wait.
+    /// Runs the scripts and returns the placements of the message. An empty list means that it is
+    /// discarded. An error means that delivery must be retried.
     pub(super) async fn sort(&self, arriving: &Arriving<'_>) -> Result<Vec<Placed>, String> {
         let owner = AccountId(arriving.mailbox.0);
         let usual = Placing::of(&arriving.message.0).folder(&self.directory, arriving.mailbox);
@@ -237,7 +239,7 @@ impl SenderContext {
         Ok(placed)
     }
 
-    /// For whoever asks where the message is.
+    /// Records a message tracking event.
     fn note(&self, arriving: &Arriving<'_>, what: What, junk: bool, text: &str) {
         if let Some(history) = &self.history {
             let of = (arriving.delivery, &arriving.entry.envelope, self.env.clock.now());
@@ -246,7 +248,8 @@ impl SenderContext {
         }
     }
 
-    /// Notes what is done once; false: somebody else was faster.
+    /// Records the actions that must happen only once. Returns `false` if another delivery recorded
+    /// one of them first.
     async fn note_done(&self, arriving: &Arriving<'_>, ruled: &Ruled) -> Result<bool, String> {
         let (mut first, owner) = (true, AccountId(arriving.mailbox.0));
         let by = arriving.delivery.0.to_be_bytes().to_vec();
@@ -305,7 +308,7 @@ impl SenderContext {
         let (name, purpose) = (wanted.name.clone(), FolderUse::None);
         match self.stores.request(Request::CreateFolder { mailbox, name, purpose }).await {
             Ok(Response::Folder(folder)) => Ok(Place::Folder(folder.id)),
-            // a name that cannot be, or one that somebody made at this moment
+            // The name is invalid, or the folder was created concurrently.
             Ok(_) => {
                 let folders = self.folders(mailbox).await?;
                 let there = named(&folders, &wanted.name).map(|folder| Place::Folder(folder.id));
@@ -315,7 +318,8 @@ impl SenderContext {
         }
     }
 
-    /// Not in circles; and not outside for who has mail of the own domain only, or has passed on as much there as he may.
+    /// Returns whether a redirect is allowed. Loops are refused, as are external redirects by a
+    /// user who is restricted to the local domain or has reached the forwarding limit.
     async fn may_forward(&self, arriving: &Arriving<'_>, main: &str, to: &str) -> bool {
         let header = Header::of(&arriving.message.0);
         let came_by = |field| header.text(&field).trim().eq_ignore_ascii_case(main);
@@ -330,7 +334,8 @@ impl SenderContext {
             || self.outside.may_pass_on(AccountId(arriving.mailbox.0), delivery).await
     }
 
-    /// Whoever has set the rule hears it if that fails.
+    /// Redirects the message with the script's owner as the envelope sender, so that bounces go to
+    /// the owner.
     async fn pass_on(&self, arriving: &Arriving<'_>, main: &str, to: &str) -> Result<(), String> {
         let mut envelope = arriving.entry.envelope.clone();
         if !envelope.sender.is_empty() {
@@ -378,7 +383,7 @@ impl SenderContext {
         }
     }
 
-    /// Once a day.
+    /// Notifies the owner that a script failed, at most once a day.
     async fn tell_owner(&self, arriving: &Arriving<'_>, main: &str, error: &str) {
         tracing::info!(target: "warning", user = main, error, "the mail rules of a user do not work");
         let now = self.env.clock.now();
@@ -418,12 +423,12 @@ impl Arriving<'_> {
     fn derived(&self, what: &str) -> DeliveryId {
         const LOW: u128 = u64::MAX as u128;
         let whole = derived(&format!("{:032x} {} {what}", self.delivery.0, self.mailbox.0));
-        // the same name in the log
+        // The upper half is kept, so that the log id stays the same.
         DeliveryId((self.delivery.0 & !LOW) | (whole.0 & LOW))
     }
 }
 
-/// The address of the owner that the message is written to; empty: none.
+/// Returns the owner's address that appears in To or Cc, or an empty string if there is none.
 fn named_address(message: &[u8], directory: &Directory, owner: AccountId) -> String {
     let header = Header::of(message);
     let fields = ["To", "Cc"].into_iter().flat_map(|name| header.all(name));

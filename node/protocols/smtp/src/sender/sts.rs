@@ -1,6 +1,7 @@
-//! What domains say about how mail must reach them (MTA-STS, RFC 8461): encrypted, and at these hosts only.
+//! MTA-STS (RFC 8461): policies by which a domain requires TLS and restricts its mail hosts.
 //!
-//! Policies are kept where all nodes see them. Otherwise a new leader would forget them, and could be talked out of them once.
+//! Policies are cached in replicated storage. Otherwise a new leader would start without them and
+//! be open to a downgrade attack.
 
 use std::{
     collections::HashMap,
@@ -19,29 +20,29 @@ use tokio::{net::TcpStream, time::timeout};
 
 use super::{SenderContext, tls, web};
 
-/// Name of the space that policies are kept in.
+/// The ephemeral key space in which policies are stored.
 const SPACE: &str = "mta-sts";
-/// How long it counts on this node what was found out.
+/// How long this node caches the result of a policy lookup.
 const LOOKED: Duration = Duration::from_secs(3600);
-/// RFC 8461 §3.3.
+/// The timeout and size limit for fetching a policy (RFC 8461 §3.3).
 const PATIENCE: Duration = Duration::from_secs(60);
 const MAX_POLICY: usize = 64 << 10;
-/// The longest time that a policy counts, in seconds (§3.2).
+/// Maximum lifetime of a policy in seconds (RFC 8461 §3.2).
 pub(crate) const MAX_AGE: u64 = 31_557_600;
-/// Most domains that this node remembers.
+/// Maximum number of domains cached on this node.
 const MAX_KNOWN: usize = 20_000;
 const MAX_HOSTS: usize = 100;
 
-/// What a domain says.
+/// A domain's MTA-STS policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Policy {
-    /// Of the record that names it.
+    /// The policy id from the `_mta-sts` TXT record.
     id: String,
-    /// Mail is not sent otherwise.
+    /// The mode is `enforce`, so mail is sent only in compliance with the policy.
     pub(crate) enforce: bool,
-    /// Hosts; `*.` stands for one name.
+    /// The permitted MX patterns. `*.` matches one label.
     pub(crate) mx: Vec<String>,
-    /// Seconds that it counts.
+    /// The lifetime of the policy in seconds.
     pub(crate) max_age: u64,
 }
 
@@ -66,7 +67,7 @@ impl Policy {
         (!enforce || !mx.is_empty()).then(|| Self { id: id.to_owned(), enforce, mx, max_age })
     }
 
-    /// Whether mail may go to this host.
+    /// Returns whether the policy permits this MX host.
     pub(crate) fn allows(&self, host: &str) -> bool {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         self.mx.iter().any(|pattern| match pattern.strip_prefix("*.") {
@@ -76,10 +77,10 @@ impl Policy {
     }
 }
 
-/// Of a domain: when it was looked, and what it says.
+/// For each domain, the time of the last lookup and the policy, if any.
 type Known = HashMap<String, (Duration, Option<Arc<Policy>>)>;
 
-/// What this node has found out.
+/// This node's MTA-STS cache.
 #[derive(Default)]
 pub(super) struct Sts {
     known: Mutex<Known>,
@@ -87,14 +88,15 @@ pub(super) struct Sts {
 }
 
 impl Sts {
-    /// Believes whom the system believes. Made once: reading its authorities takes a while.
+    /// Returns a TLS configuration that trusts the system's CAs. It is built once, because loading
+    /// them is slow.
     pub(super) fn tls(&self) -> Result<Arc<rustls::ClientConfig>, String> {
         self.tls.get_or_init(|| tls::checked("")).clone()
     }
 }
 
 impl SenderContext {
-    /// What a domain says about how mail must reach it.
+    /// Returns the MTA-STS policy of a domain.
     pub(super) async fn policy(&self, domain: &str) -> Option<Arc<Policy>> {
         let now = self.env.clock.monotonic();
         let known = self.sts.known.lock().get(domain).cloned();
@@ -117,7 +119,7 @@ impl SenderContext {
         let kept = kept.and_then(|json| serde_json::from_slice::<Policy>(&json).ok());
         let records = self.resolver.texts(&format!("_mta-sts.{domain}")).await;
         let mut records = records.iter().filter(|text| text.starts_with("v=STSv1"));
-        // several, or none: what was said before counts on (§3.1)
+        // Unless there is exactly one record, the cached policy remains in effect (RFC 8461 §3.1).
         let (Some(record), None) = (records.next(), records.next()) else { return kept };
         let id = record.split(';').find_map(|field| field.trim().strip_prefix("id="));
         let Some(id) = id.map(str::trim) else { return kept };
@@ -150,7 +152,8 @@ impl SenderContext {
 
     async fn fetch_policy(&self, domain: &str) -> Result<String, String> {
         let host = format!("mta-sts.{domain}");
-        // whoever owns the domain must not lead this node to a server inside
+        // Only public addresses are used, so that the domain's owner cannot direct this node to an
+        // internal server.
         let addresses: Vec<IpAddr> = self
             .resolver
             .addresses(&host)
@@ -169,7 +172,7 @@ impl SenderContext {
     }
 }
 
-/// Reads the policy of a host. No redirects: they could lead anywhere.
+/// Fetches the policy from a host. Redirects are not followed, because they could lead anywhere.
 async fn get(
     address: SocketAddr,
     host: &str,

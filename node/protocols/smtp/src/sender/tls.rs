@@ -1,7 +1,9 @@
-//! Opportunistic TLS towards next hops (RFC 3207, RFC 7435): encrypted when possible, the certificate not believed in.
+//! TLS client configurations. Opportunistic TLS (RFC 3207, RFC 7435) encrypts where possible and
+//! does not verify the certificate.
 //!
-//! Without DANE or MTA-STS nobody vouches for the name of an MX host, so that checking certificates would only turn
-//! encrypted deliveries into clear ones. Signatures of the handshake are checked all the same.
+//! Without DANE or MTA-STS the name of an MX host is not authenticated, so verifying certificates
+//! would only turn encrypted deliveries into plaintext ones. Handshake signatures are still
+//! verified.
 
 use std::sync::Arc;
 
@@ -50,7 +52,8 @@ impl ServerCertVerifier for AnyCertificate {
     }
 }
 
-/// TLS 1.2 and 1.3 with servers that these authorities vouch for; without any, those of the system.
+/// Returns a TLS 1.2 and 1.3 configuration that trusts the CAs in `ca`, or the system's CAs if `ca`
+/// is empty.
 pub(super) fn checked(ca: &str) -> Result<Arc<ClientConfig>, String> {
     let mut roots = RootCertStore::empty();
     if ca.trim().is_empty() {
@@ -68,7 +71,7 @@ pub(super) fn checked(ca: &str) -> Result<Arc<ClientConfig>, String> {
     Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
 }
 
-/// TLS 1.2 and 1.3, any certificate.
+/// Returns a TLS 1.2 and 1.3 configuration that accepts any certificate.
 pub(super) fn opportunistic() -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider.clone())

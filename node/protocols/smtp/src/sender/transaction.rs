@@ -1,4 +1,4 @@
-//! Transactions with a next hop over one connection.
+//! Runs mail transactions with a next hop over one connection.
 
 use std::collections::VecDeque;
 
@@ -18,25 +18,26 @@ use crate::{
     message::strip_last_hop,
 };
 
-/// Most recipients in one transaction (RFC 5321 §4.5.3.1.8 promises 100).
+/// Maximum number of recipients in one transaction. RFC 5321 §4.5.3.1.8 guarantees 100.
 pub(crate) const MAX_RECIPIENTS: usize = 100;
 
-/// A message to be sent to recipients of one domain.
+/// The delivery of a message to the recipients in one domain.
 pub(super) struct Job<'a> {
     pub(super) work: &'a Work<'a>,
     pub(super) domain: &'a str,
     pub(super) states: &'a [&'a SpoolRecipient],
-    /// Envelope sender as the next hop hears it.
+    /// The envelope sender that is presented to the next hop.
     pub(super) sender: String,
-    /// The place for its connection, as long as that is needed.
+    /// The connection permit, which is held only as long as it is needed.
     pub(super) place: Mutex<Option<Place>>,
 }
 
 impl Job<'_> {
-    /// Records what has been decided since the last time.
+    /// Records the results that were decided since the last call.
     pub(super) async fn settle(&self, decisions: &mut Decisions) {
         if decisions.are_made() {
-            // a store that cannot record it at the moment must not hold up mail of the others
+            // The permit is released first, so that an unavailable store cannot delay the mail of
+            // other stores.
             self.place.lock().take();
         }
         let made = decisions.take_made().into_iter();
@@ -45,7 +46,8 @@ impl Job<'_> {
     }
 }
 
-/// Asks a host for all undecided recipients over one connection. The error is why it was not asked about everybody.
+/// Tries all pending recipients over one connection. An error means that the session ended before
+/// all of them were tried.
 pub(super) async fn transact(
     mut client: Client,
     host: &str,
@@ -67,7 +69,7 @@ pub(super) async fn transact(
         let (client, later) = (&mut client, &mut open);
         let mut transaction = Transaction { client, host, job, needs: &needs, decisions, later };
         let ended = transaction.run(&batch, &text).await;
-        // before anything else: what the next hop has taken must not be forgotten
+        // The results are recorded first, because an acceptance by the next hop must not be lost.
         job.settle(decisions).await;
         if let Err(error) = ended {
             return Err(Failure::own("4.4.2", format!("{host}: {error}")));
@@ -78,7 +80,7 @@ pub(super) async fn transact(
     Ok(())
 }
 
-/// What the next hop must be able to do.
+/// The capabilities that a message requires of the next hop.
 struct Needs {
     size: u64,
     eight_bit: bool,
@@ -95,8 +97,9 @@ impl Needs {
         }
     }
 
-    /// Decides what cannot be sent there. 8-bit text can, also to who does not offer 8BITMIME: such hosts are rare, and
-    /// leave it as it is. Encoding it here would break signatures.
+    /// Fails the recipients that this next hop cannot serve. 8-bit data is sent even without
+    /// 8BITMIME: such hosts are rare and pass it on unchanged, and re-encoding would break
+    /// signatures.
     fn check(&self, client: &Client, job: &Job<'_>, decisions: &mut Decisions) {
         let extensions = &client.extensions;
         let too_large = extensions.size.is_some_and(|max| self.size > max);
@@ -126,19 +129,20 @@ struct Transaction<'a> {
     job: &'a Job<'a>,
     needs: &'a Needs,
     decisions: &'a mut Decisions,
-    /// Recipients for whom this transaction has no room.
+    /// The recipients that are left for a later transaction.
     later: &'a mut VecDeque<usize>,
 }
 
 impl Transaction<'_> {
-    /// MAIL, RCPT for each of `batch`, DATA, and the text if anybody was accepted.
+    /// Sends MAIL, RCPT for each recipient in `batch`, and DATA, followed by the message if any
+    /// recipient was accepted.
     async fn run(&mut self, batch: &[usize], text: &[u8]) -> Result<(), HopError> {
         let mut commands = vec![self.mail(batch)];
         commands.extend(batch.iter().filter_map(|at| self.rcpt(*at)));
         let (answers, broken) = self.converse(commands).await;
         let to_recipients = match answers.split_first() {
             Some((mail, _)) if !mail.is_positive() => {
-                // the same would be said again about the others
+                // MAIL would be rejected for the remaining recipients as well.
                 let everybody: Vec<usize> =
                     batch.iter().copied().chain(self.later.drain(..)).collect();
                 self.decide(&everybody, mail);
@@ -154,7 +158,7 @@ impl Transaction<'_> {
             self.decisions.welcome(*at);
         }
         for (at, answer) in answered().filter(|(_, answer)| !answer.is_positive()) {
-            // too many for one transaction (RFC 5321 §4.5.3.1.10)
+            // The transaction has too many recipients (RFC 5321 §4.5.3.1.10).
             if answer.code == 452 && !accepted.is_empty() {
                 self.later.push_back(at);
             } else {
@@ -170,7 +174,8 @@ impl Transaction<'_> {
             None => self.client.command("DATA\r\n").await?,
         };
         match accepted.is_empty() {
-            // RFC 2920 §3.1: the server said yes to nobody and to DATA
+            // The server accepted DATA but no recipient, so an empty message is sent
+            // (RFC 2920 §3.1).
             true if data.is_intermediate() => self.client.end().await.map(drop),
             false if data.is_intermediate() => self.text(&accepted, text).await,
             false if data.is_positive() => {
@@ -184,7 +189,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// The answers to the commands, and to DATA if the next hop takes all at once; and why there are no more.
+    /// Sends the commands, plus DATA if the next hop supports pipelining. Returns the replies and
+    /// the error that interrupted them, if any.
     async fn converse(&mut self, mut commands: Vec<String>) -> (Vec<Response>, Option<HopError>) {
         let mut answers: Vec<Response> = Vec::new();
         let pipelining = self.client.extensions.pipelining;
@@ -210,8 +216,9 @@ impl Transaction<'_> {
         (answers, None)
     }
 
-    /// Sends the text. Up to its end mark the next hop has nothing, and who stops there loses nothing. When the line
-    /// breaks behind it nobody knows whether the next hop has the message; it is tried again later, not at once elsewhere.
+    /// Sends the message. Aborting is safe until the final dot, because the next hop has not
+    /// accepted anything yet. If the connection is lost after the dot, the result is unknown, so
+    /// the message is deferred instead of being sent to another host immediately.
     async fn text(&mut self, accepted: &[usize], text: &[u8]) -> Result<(), HopError> {
         if let Some(early) = self.client.text(text).await? {
             self.decide(accepted, &early);
@@ -241,7 +248,7 @@ impl Transaction<'_> {
         Err(HopError::Protocol("it did not answer to the message"))
     }
 
-    /// Makes room for the next transaction, if there is one.
+    /// Sends RSET if another transaction follows.
     async fn reset(&mut self) -> Result<(), HopError> {
         match self.later.is_empty() {
             true => Ok(()),
@@ -249,7 +256,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// Makes an answer the outcome. A temporary refusal leaves the recipients to the next host.
+    /// Applies a reply to the recipients. After a temporary failure they remain pending for the
+    /// next host.
     fn decide(&mut self, recipients: &[usize], answer: &Response) {
         let client = &*self.client;
         let class = if answer.is_permanent() { 5 } else { 4 };

@@ -1,4 +1,4 @@
-//! Asking a server of the web at an address that the caller has checked.
+//! A minimal HTTP client that connects to an address which the caller has validated.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -20,27 +20,27 @@ use tokio_rustls::TlsConnector;
 
 use super::{Resolver, tls};
 
-/// Then the next address of a host gets its turn.
+/// The connect timeout, after which the host's next address is tried.
 const CONNECT: Duration = Duration::from_secs(4);
 
-/// The web, for those who fetch pictures.
+/// An HTTP client for fetching remote images.
 pub struct Web {
     resolver: Resolver,
     tls: OnceLock<Result<Arc<rustls::ClientConfig>, String>>,
 }
 
 impl Web {
-    /// Believes whom the system believes.
+    /// Creates a client that trusts the system's CAs.
     pub fn new(resolver: Resolver) -> Self {
         Self { resolver, tls: OnceLock::new() }
     }
 
-    /// All addresses of a host, those inside too.
+    /// Returns all addresses of a host, including private ones.
     pub async fn addresses(&self, host: &str) -> Vec<IpAddr> {
         self.resolver.addresses(host).await.unwrap_or_default()
     }
 
-    /// An answer of at most so many bytes. Redirects are not followed.
+    /// Sends a GET request and reads a body of at most `max_bytes`. Redirects are not followed.
     pub async fn get(
         &self,
         address: SocketAddr,

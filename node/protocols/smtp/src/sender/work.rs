@@ -1,7 +1,8 @@
-//! An entry of the spool while it is worked on: the right to send it, its message, and what becomes of its recipients.
+//! A spool entry in active delivery: its lease, its message and the results of its recipients.
 //!
-//! Before anything goes to another server the entry is put off in the replicated spool. So no other node sends it at the same
-//! time, whoever leads by then; and if this node dies, it is due again when that time is up.
+//! Before anything is sent to another server, the entry is leased by postponing its due time in the
+//! replicated spool. No other node can then send it concurrently, even after a leader change. If
+//! this node crashes, the entry becomes due when the lease expires.
 
 use std::{
     sync::{
@@ -29,20 +30,20 @@ use crate::{
     message::log_id,
 };
 
-/// For how long an entry is put off while it is being sent. Longer than a next hop may think about a message, and renewed
-/// early enough for that always to be left.
+/// How long an entry is leased for sending. The lease is longer than the timeout for a next hop's
+/// final reply, and it is renewed early enough that this much time always remains.
 pub(super) const HOLD: Duration = Duration::from_secs(15 * 60);
 const RENEW: Duration = Duration::from_secs(4 * 60);
 
 pub(super) type Results<'a> = Vec<(&'a SpoolRecipient, Outcome)>;
 
-/// Why there is no message.
+/// The reason why a queued message cannot be loaded.
 pub(super) enum Unread {
-    /// The entry was removed in the meantime.
+    /// The entry has been removed.
     Gone,
-    /// The store cannot say at the moment.
+    /// The store is temporarily unavailable.
     NotNow,
-    /// It is stored, and cannot be read.
+    /// The stored message is corrupt.
     Damaged(String),
 }
 
@@ -59,9 +60,9 @@ impl From<Unread> for Outcome {
 }
 
 struct Progress {
-    /// Recipients whose outcome is not recorded yet.
+    /// The number of recipients whose result has not been recorded yet.
     left: usize,
-    /// When the deferred ones are tried again; the earliest of them.
+    /// The earliest retry time among the deferred recipients.
     due: Option<Timestamp>,
 }
 
@@ -69,13 +70,15 @@ pub(super) struct Work<'a> {
     pub(super) context: &'a SenderContext,
     pub(super) store: GroupId,
     pub(super) entry: &'a SpoolEntry,
-    /// Shared by those who are sending it; not kept in memory while it waits.
+    /// The message, shared among concurrent deliveries. The weak reference keeps it out of memory
+    /// while they wait.
     message: Mutex<Weak<Message>>,
-    /// Until when the entry is put off for others, in milliseconds; 0 if it is not.
+    /// The expiry of the lease in milliseconds, or 0 if there is no lease.
     held: AtomicU64,
-    /// What was asked for last: it may count, even if nobody answered.
+    /// The lease expiry that was requested last. It may be in effect even if the store did not
+    /// respond.
     asked: AtomicU64,
-    /// Locked while the entry is changed, so that changes come one after the other.
+    /// Locked while the entry is updated, which serialises the updates.
     progress: tokio::sync::Mutex<Progress>,
 }
 
@@ -101,7 +104,7 @@ impl<'a> Work<'a> {
         Some(Timestamp(self.held.load(Ordering::SeqCst))).filter(|until| *until > Timestamp(0))
     }
 
-    /// The message, read when it is needed.
+    /// Returns the message, loading it on demand.
     pub(super) async fn message(&self) -> Result<Arc<Message>, Unread> {
         let known = self.message.lock().upgrade();
         if let Some(message) = known {
@@ -127,8 +130,9 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Makes sure that nobody else sends to these recipients; to be asked before a connection is made. False if that
-    /// cannot be had, or if they have been tried since the entry was read.
+    /// Ensures that no other node sends to these recipients, and must be called before connecting.
+    /// Returns `false` if the lease cannot be acquired, or if the recipients have been tried since
+    /// the entry was read.
     pub(super) async fn hold(&self, states: &[&SpoolRecipient]) -> bool {
         let Some(local) = self.context.stores.store(self.store) else { return false };
         let _changing = self.progress.lock().await;
@@ -147,11 +151,12 @@ impl<'a> Work<'a> {
         if !due.first().is_some_and(is_ours) {
             return false;
         }
-        // who is alone needs to tell nobody, and goes on at once after a crash
+        // A single voter needs no lease and can resume immediately after a crash.
         if local.group().members().voters.len() > 1 {
             let until = self.held_until(now);
             self.asked.store(until.0, Ordering::SeqCst);
-            // this node's own replica, so that it succeeds only while this node leads
+            // The request goes to the local replica, so it succeeds only while this node is the
+            // leader.
             if !matches!(local.request(self.put_off(until)).await, Ok(Response::Done)) {
                 return false;
             }
@@ -160,8 +165,9 @@ impl<'a> Work<'a> {
         self.goes_on()
     }
 
-    /// Whether what was begun may go on to the point from which the next hop has the message: there is time for its
-    /// verdict before anybody else may send it, and the service does not stop.
+    /// Returns whether a delivery may proceed to the point at which the next hop has the message.
+    /// The lease must outlast the wait for the final reply, and the service must not be shutting
+    /// down.
     pub(super) fn goes_on(&self) -> bool {
         let safe = match self.held() {
             Some(until) => self.now().after(VERDICT) <= until,
@@ -170,7 +176,7 @@ impl<'a> Work<'a> {
         safe && !self.context.stop.is_cancelled()
     }
 
-    /// Keeps the entry held for as long as this is polled. Never ends.
+    /// Renews the lease for as long as this future is polled. It never completes.
     pub(super) async fn keep(&self) {
         loop {
             self.context.env.clock.sleep(RENEW).await;
@@ -181,7 +187,7 @@ impl<'a> Work<'a> {
             }
             let until = self.held_until(now);
             self.asked.store(until.0, Ordering::SeqCst);
-            // whoever leads now
+            // The renewal goes to the current leader, which may be another node.
             let renewed = self.context.stores.request_in(self.store, self.put_off(until)).await;
             if matches!(renewed, Ok(Response::Done)) {
                 self.held.store(until.0, Ordering::SeqCst);
@@ -189,7 +195,8 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Gives back what was not tried, so that another node can send it at once.
+    /// Releases the lease if recipients remain untried, so that another node can send to them
+    /// immediately.
     pub(super) async fn leave(&self) {
         let progress = self.progress.lock().await;
         if progress.left == 0 {
@@ -197,20 +204,22 @@ impl<'a> Work<'a> {
         }
         let now = self.now();
         if self.is_put_off_by_us(now).await {
-            // who was deferred before stays so; nobody else is put off
+            // An entry with deferred recipients keeps its retry time. Any other entry becomes due
+            // immediately.
             let due = progress.due.unwrap_or(self.entry.accepted);
             let given = self.context.stores.request_in(self.store, self.put_off(due)).await;
             tracing::debug!(target: "debug", id = self.entry.id.0, ?given, "a queued message was given back");
         }
         drop(progress);
-        // what could not be done now cannot be done a moment later either
+        // An immediate retry would fail for the same reason.
         tokio::select! {
             _ = self.context.pause() => {}
             () = self.context.stop.cancelled() => {}
         }
     }
 
-    /// Whether the entry waits because of this attempt, and not for another node that is sending it.
+    /// Returns whether the entry's due time was set by this attempt and not by another node that is
+    /// sending it.
     async fn is_put_off_by_us(&self, now: Timestamp) -> bool {
         let asked = Timestamp(self.asked.load(Ordering::SeqCst));
         if asked <= now {
@@ -226,7 +235,8 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// When an entry that is held from now on is due again. Never the time at which it was accepted: that is due at once.
+    /// Returns the expiry of a lease that starts at `now`. It never equals the acceptance time,
+    /// because that value means that the entry is due immediately.
     fn held_until(&self, now: Timestamp) -> Timestamp {
         let until = now.after(HOLD);
         if until == self.entry.accepted { until.after(Duration::from_millis(1)) } else { until }
@@ -236,7 +246,7 @@ impl<'a> Work<'a> {
         Request::SpoolUpdate { id: self.entry.id, outcomes: Vec::new(), due, report: None }
     }
 
-    /// Records outcomes, and the report that they cause, in one step.
+    /// Records the results and the DSN that they cause atomically.
     pub(super) async fn settle(&self, results: &Results<'_>) {
         let tried = results.iter().filter(|(_, outcome)| *outcome != Outcome::Untried).count();
         if tried == 0 {
@@ -245,7 +255,7 @@ impl<'a> Work<'a> {
         let local = self.context.stores.store(self.store);
         let alone = local.is_some_and(|store| store.group().members().voters.len() < 2);
         if !alone && self.held().is_none() && !self.context.leads(self.store) {
-            // nothing has left this node, and who leads now does it all
+            // Nothing has left this node, and the current leader repeats the whole delivery.
             return;
         }
         self.log(results);

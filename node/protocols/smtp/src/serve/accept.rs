@@ -1,4 +1,4 @@
-//! Taking responsibility for a message: one request to the store for all recipients.
+//! Accepts a message with a single store request for all recipients.
 
 use std::{
     cell::LazyCell,
@@ -33,56 +33,64 @@ use crate::{
     session::{Answer, Recipient, Transaction, User},
 };
 
-/// Marks what a device has sent to outside without signing on, so that it is signed.
+/// Marks mail that an unauthenticated device sends to external recipients, so that it gets a DKIM
+/// signature.
 pub(crate) const OF_DEVICE: &str = "X-Posthouse-Sender: device\r\n";
-/// Of what users write, one message in so many is learnt to be wanted.
+/// One in this many outbound messages is used to train the Bayes filter as ham.
 const ONE_IN: u64 = 10;
-/// NOTIFY bit of RFC 3461 §4.1.
+/// The SUCCESS bit of NOTIFY (RFC 3461 §4.1).
 pub(super) const SUCCESS: u8 = 1;
-/// Beside the bits of NOTIFY in the spool: the recipient is the mailbox of the user with this address. Aliases were followed
-/// when the message was accepted. Programs that do not know the bit follow them again.
+/// An internal flag stored with the NOTIFY bits in the spool: the recipient is the mailbox of the
+/// user with this address, and aliases were expanded at acceptance. Releases that do not know the
+/// flag expand them again.
 pub(crate) const MAILBOX: u8 = 0x80;
-/// Beside [`MAILBOX`]: the user had left by then, and the mailbox is what the policy wants.
+/// Used with [`FLAG_MAILBOX`]: the user had left at acceptance, and the leaver policy selected this
+/// mailbox.
 pub(crate) const SETTLED: u8 = 0x40;
-/// Beside [`MAILBOX`]: the user has no address, and the local part is the account's id. From level 8 on.
+/// Used with [`FLAG_MAILBOX`]: the user has no address, and the local part is the account id.
+/// Requires level 8.
 pub(crate) const NAMED: u8 = 0x20;
-/// Beside [`MAILBOX`]: the message is from the account whose id stands as the original recipient, and goes among its sent mail. From level 10 on.
+/// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
+/// stored as the original recipient. Requires level 10.
 pub(crate) const SENT: u8 = 0x10;
-/// How often a message may have come through this cluster before it is sent out again by an alias or a forward. Once happens
-/// where somebody elsewhere answers by sending it back; more than that is a circle.
+/// How often a message may have passed through this cluster and still be sent out again by an alias
+/// or a forward. One return occurs when a remote recipient sends it back. More indicate a loop.
 const MAX_RETURNS: usize = 2;
-/// Most mailboxes and outside addresses of one message after groups and aliases are resolved.
+/// Maximum number of mailboxes and remote addresses of one message after groups and aliases are
+/// expanded.
 pub(crate) const MAX_TARGETS: usize = 20_000;
-/// Rounds of making mailboxes, moving full ones aside and choosing another store before the client is told to try again.
+/// Maximum number of rounds of creating mailboxes, spooling full ones and choosing another store
+/// before the client gets a temporary failure.
 const MAX_ROUNDS: usize = 8;
-/// Programs below this level of the cluster take local parts of so many bytes at most.
+/// Below this cluster level, nodes accept local parts of at most `LEGACY_MAX_LOCAL_PART` bytes.
 const LONG_LOCAL_PARTS: u32 = 5;
 const OLD_LOCAL_PART: usize = 64;
-/// Programs below this level read local parts such as `ken..sato` only in quotes.
+/// Below this level, nodes parse local parts such as `ken..sato` only if they are quoted.
 const LOOSE_DOTS: u32 = 7;
-/// Programs below this level do not know that `Delivered-To` is for some of the mailboxes only.
+/// Below this level, nodes do not know that `Delivered-To` applies to only some of the mailboxes.
 const DELIVERED_TO: u32 = 7;
-/// How long one store is waited for: longer than it takes to elect a leader.
+/// The timeout for one store, which is longer than a leader election.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// How a mailbox was asked for.
+/// The envelope recipient through which a mailbox was reached.
 #[derive(Clone, Debug)]
 struct Asked {
     address: String,
     notify: u8,
-    /// What `Delivered-To` has to say to its owner.
+    /// The `Delivered-To` value for this mailbox.
     shown: Option<String>,
 }
 
-/// Where a message goes.
+/// The destinations of a message.
 #[derive(Clone, Debug, Default)]
 struct Plan {
     local: BTreeMap<MailboxId, Asked>,
     relay: Vec<RelayRecipient>,
     relayed: HashSet<String>,
-    /// It is about a meeting: the spool puts that into calendars when it hands the message over.
+    /// The message has calendar content, which the queue applies to calendars at delivery.
     is_meeting: bool,
-    /// `Delivered-To` of the message that all share. Who is to see another one gets a message of his own by the spool.
+    /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
+    /// own copy through the spool.
     shown: Option<String>,
 }
 
@@ -93,7 +101,8 @@ impl Plan {
         }
     }
 
-    /// `there` gives the address of a user whose copy goes to the old server.
+    /// Builds the plan. `old_address` returns the address of a user whose copy goes to the old
+    /// server.
     fn of(
         transaction: &Transaction,
         there: impl Fn(AccountId, &Address) -> Option<String>,
@@ -120,7 +129,8 @@ impl Plan {
                     continue;
                 }
                 match target {
-                    // a report of success is owed: the spool delivers and reports in one step
+                    // A success DSN is required, and the queue delivers the message and issues the
+                    // DSN atomically.
                     Target::Mailbox(_) if alone && recipient.notify & SUCCESS != 0 => {
                         plan.relay(relay(recipient.address.to_string()));
                     }
@@ -161,7 +171,8 @@ fn terminate_header(message: &mut Vec<u8>) {
 }
 
 impl Context {
-    /// Accepts the message, or says why not; and its id in the log. [`Reply::Accepted`] only after a majority has it on disk.
+    /// Accepts or rejects a message and returns the reply with the log id. [`Reply::Accepted`] is
+    /// returned only after a quorum has the message on disk.
     pub(super) async fn accept(
         &self,
         peer: &Peer,
@@ -178,13 +189,13 @@ impl Context {
         let mut plan = self.plan(&transaction);
         self.tell_apart(&mut plan);
         let delivery = match handed {
-            // the store knows a repetition
+            // The store deduplicates submissions itself.
             Some(_) => DeliveryId(self.env.random.u128()),
             None => self.delivery(&plan, &transaction),
         };
         let id = log_id(delivery);
         let (shown, outside) = (plan.shown.clone(), self.outside_of(&plan));
-        // as it came: judging writes into it
+        // The fingerprint is taken before filtering adds header fields.
         let counted = user
             .filter(|_| !outside.is_empty())
             .map(|user| (user.account, mark(&outside, &transaction.message)));
@@ -261,7 +272,8 @@ impl Context {
         }
     }
 
-    /// Rooms answer invitations of colleagues by themselves, from the spool. Everything else is for those who look after them.
+    /// Routes internal invitations for rooms through the spool, where the rooms reply
+    /// automatically. All other mail goes to the rooms' managers.
     fn ask_rooms(&self, transaction: &mut Transaction) {
         if self.stores.level() < Request::OBJECTS_LEVEL
             || !posthouse_mime::has_calendar(&transaction.message)
@@ -276,11 +288,12 @@ impl Context {
         }
     }
 
-    /// Nobody gets it: it is counted, and shown to administrators.
+    /// Parses a DMARC or TLS report and records it for administrators. No mailbox receives the
+    /// message.
     async fn read_report(&self, message: Vec<u8>) -> Reply {
         let found = self.env.blocking(move || reports::read(&message)).await.ok().flatten();
         let Some(mut found) = found else { return Reply::NoReport };
-        // a report from the future would make all others old
+        // A report dated in the future would cause all others to expire.
         found.until = found.until.min(self.env.clock.now().seconds());
         if let Some(history) = &self.history {
             history.note_report(found);
@@ -288,7 +301,7 @@ impl Context {
         Reply::Accepted
     }
 
-    /// For the log, for whoever asks where the message is, and as a number.
+    /// Records the result of a transaction in the log, in message tracking and in the metrics.
     fn note(
         &self,
         peer: &Peer,
@@ -333,7 +346,7 @@ impl Context {
         self.record(event.judged(verdict));
     }
 
-    /// Addresses outside that a message goes to.
+    /// Returns the recipients of the plan that are outside the local domains.
     fn outside_of(&self, plan: &Plan) -> Vec<String> {
         let addresses = plan.relay.iter().map(|recipient| &recipient.address);
         let is_outside = |address: &&String| {
@@ -343,7 +356,8 @@ impl Context {
         addresses.filter(is_outside).cloned().collect()
     }
 
-    /// Whom people here write to is known from then on, and what they write is what is wanted.
+    /// Records the external recipients as known correspondents and uses a sample of outbound mail
+    /// as ham.
     fn learn_from(&self, user: &User, outside: Vec<String>, transaction: &Transaction) {
         let Some(lessons) = &self.filter.lessons else { return };
         if outside.is_empty() {
@@ -356,14 +370,15 @@ impl Context {
         }
     }
 
-    /// Whether a host is a node of ours.
+    /// Returns whether `host` is a node of this cluster.
     fn is_ours(&self, host: &str) -> bool {
         let same = |name: &str| name.eq_ignore_ascii_case(host);
         same(&self.host) || self.directory.nodes().iter().any(|node| same(&node.host))
     }
 
-    /// A client that repeats after a lost answer is known by this, whichever node it comes to. Not if the message leaves our
-    /// mailboxes: what failed out there may be sent again on purpose, and must not be taken for what was delivered.
+    /// Returns the delivery id. For purely local mail it derives from the content, so any node
+    /// recognises a client's retry after a lost reply. Relayed mail gets a random id, because a
+    /// message that failed remotely may be resent on purpose and must not count as a duplicate.
     fn delivery(&self, plan: &Plan, transaction: &Transaction) -> DeliveryId {
         let same = plan.relay.is_empty().then(|| {
             let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
@@ -373,8 +388,9 @@ impl Context {
         DeliveryId(same.flatten().unwrap_or_else(|| self.env.random.u128()))
     }
 
-    /// Decides who sees in `Delivered-To` by which address the message came. Nobody may see an address of somebody else there, who may be
-    /// a hidden recipient. Where there are several addresses, a user's own main one needs no word, so that most mailboxes share one message.
+    /// Chooses the `Delivered-To` value for each mailbox. No user may see another recipient's
+    /// address there, because it could be a Bcc. If there are several addresses, the field is
+    /// omitted for a user's primary address, so that most mailboxes share one copy.
     fn tell_apart(&self, plan: &mut Plan) {
         if self.stores.level() < DELIVERED_TO {
             return;
@@ -398,7 +414,7 @@ impl Context {
         main.is_some_and(|main| main.to_lowercase() == address.to_lowercase())
     }
 
-    /// The message as it is stored.
+    /// Returns the message in the form in which it is stored.
     async fn prepare(
         &self,
         peer: &Peer,
@@ -444,7 +460,8 @@ impl Context {
         Ok(with_trace(&envelope_sender, shown, &trace, &message))
     }
 
-    /// Names an address that a user may not send from, and what an administrator can do about it.
+    /// Returns a reply detail that names an address the user may not send from and suggests what an
+    /// administrator can do.
     pub(super) fn whose(&self, user: AccountId, address: &str) -> String {
         let is_free = || {
             let host = address.rsplit_once('@').map(|(_, host)| host);
@@ -460,26 +477,29 @@ impl Context {
         }
     }
 
-    /// Whether a message that would leave our domains again has come back too often.
+    /// Returns whether a message that would leave the local domains again has returned too often.
     fn goes_in_a_circle(&self, transaction: &Transaction) -> bool {
         let mut targets = transaction.recipients.iter().flat_map(|recipient| &recipient.targets);
         targets.any(|target| matches!(target, Target::Remote(_)))
             && self.returns(transaction) > MAX_RETURNS
     }
 
-    /// Who is not switched yet gets mail at the old server; but not what that server has sent back. It is kept here then, so a forward
-    /// that was set there too early makes no circle.
+    /// Builds the delivery plan. Mail for a user who has not been cut over goes to the old server,
+    /// unless that server has sent it back. Such mail is delivered locally, so a forward that was
+    /// set up there too early causes no loop.
     fn plan(&self, transaction: &Transaction) -> Plan {
         let returns = LazyCell::new(|| self.returns(transaction));
         Plan::of(transaction, |account, given| {
             let address = self.directory.not_switched(account)?;
             let is_own = self.directory.is_address_of(account, &given.to_string());
-            // for a group it may come back once: somebody there passes it on to one that is here
+            // Mail for a group may return once, when a user on the old server forwards it to a
+            // local group.
             (*returns < if is_own { 1 } else { MAX_RETURNS }).then_some(address)
         })
     }
 
-    /// For a report of success the spool would resolve the address anew, and send to the old server what has come back from it.
+    /// Drops the success DSN for mail that the old server has returned. To issue that DSN, the
+    /// queue would resolve the address again and send the mail back there.
     fn settle_returned(&self, transaction: &mut Transaction) {
         let is_owed = |recipient: &Recipient| match recipient.targets[..] {
             [Target::Mailbox(only)] if recipient.notify & SUCCESS != 0 => {
@@ -493,7 +513,7 @@ impl Context {
         }
     }
 
-    /// How often a message has come through this cluster before.
+    /// Returns how often the message has passed through this cluster before.
     fn returns(&self, transaction: &Transaction) -> usize {
         let header = Header::of(&transaction.message);
         let mut hosts: BTreeSet<String> =
@@ -504,7 +524,7 @@ impl Context {
         header.all("Received").filter(ours).count()
     }
 
-    /// Delivers a message of the program itself, as it is.
+    /// Delivers a message that the server generated, without modifying it.
     pub(super) async fn deliver_own(&self, transaction: &Transaction) -> Reply {
         let delivery = DeliveryId(self.env.random.u128());
         let message = transaction.message.clone();
@@ -524,7 +544,7 @@ impl Context {
             return Reply::TooManyRecipients;
         }
         let mut envelope = envelope(transaction, &message);
-        // the leader of a spool may run a program that refuses them
+        // The leader of a spool may run a release that rejects long local parts.
         let long = |r: &RelayRecipient| {
             r.address.rsplit_once('@').is_some_and(|(local, _)| local.len() > OLD_LOCAL_PART)
         };
@@ -588,7 +608,8 @@ impl Context {
                     tracing::error!(target: "error", ?other, "the store refused a message");
                     return Reply::StoreUnavailable;
                 }
-                // certainly not done there, or done for mailboxes that get it once by any way
+                // Another store can be tried if the request certainly had no effect, or if it
+                // covered only mailboxes, which deduplicate deliveries from any route.
                 Err(error @ (StoreError::OutOfReach(_) | StoreError::Unavailable(_)))
                     if nothing_relayed || matches!(error, StoreError::OutOfReach(_)) =>
                 {
@@ -601,7 +622,8 @@ impl Context {
         reply
     }
 
-    /// What is said of a message that `store` has: whether all of it is on its way.
+    /// Returns the reply for a message that `store` has accepted, which depends on whether the
+    /// other stores involved are reachable.
     fn accepted(&self, plan: &Plan, store: GroupId) -> Reply {
         let mut others = plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox));
         match others.any(|other| other != store && !self.stores.answers(other)) {
@@ -610,13 +632,14 @@ impl Context {
         }
     }
 
-    /// The store that takes responsibility: the recipients' if it is one; else one that is led here or can be reached.
+    /// Chooses the store that accepts the message: the recipients' store if they share one, and
+    /// otherwise a store that this node leads or can reach.
     fn choose(&self, plan: &Plan, excluded: &BTreeSet<GroupId>) -> Option<GroupId> {
         let targets: BTreeSet<GroupId> =
             plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
         let one = targets.first().copied().filter(|_| targets.len() == 1);
         let (mut led, mut all) = (self.stores.led_here(), self.stores.all());
-        // one that is out of use may be forgotten at any moment, and its archive with it
+        // A retired store may be removed at any time, together with its archive.
         for retired in self.directory.stores().into_iter().filter(|store| store.retired) {
             let stays = |store: &GroupId| store.0 != retired.id.0 || targets.contains(store);
             led.retain(stays);
@@ -634,12 +657,13 @@ impl Context {
         in_order.into_iter().find(|store| !excluded.contains(store))
     }
 
-    /// What `store` is asked to take: its mailboxes, and everybody else into its spool. `None` if somebody has no address
-    /// to be spooled for.
+    /// Returns the plan for `store`: its own mailboxes are delivered directly, and all other
+    /// recipients are spooled. Returns `None` if a mailbox has no address under which it can be
+    /// spooled.
     fn share(&self, plan: &Plan, store: GroupId) -> Option<Plan> {
         let mut share = Plan { local: BTreeMap::new(), ..plan.clone() };
         for (mailbox, asked) in &plan.local {
-            // rules are applied when the spool hands it over
+            // Sieve scripts run when the queue delivers the message.
             let at_once = !plan.is_meeting && !has_rules(&self.directory, AccountId(mailbox.0));
             if at_once && self.stores.store_of(*mailbox) == store && asked.shown == plan.shown {
                 share.local.insert(*mailbox, asked.clone());
@@ -650,7 +674,7 @@ impl Context {
         Some(share)
     }
 
-    /// Everybody as a recipient in the spool.
+    /// Converts all destinations into spool recipients.
     fn all_spooled(&self, mut plan: Plan) -> Result<Vec<RelayRecipient>, Reply> {
         if plan.len() > MAX_TARGETS {
             return Err(Reply::TooManyRecipients);
@@ -661,7 +685,7 @@ impl Context {
         if plan.relay.is_empty() { Err(Reply::NoReport) } else { Ok(plan.relay) }
     }
 
-    /// A mailbox as a recipient in the spool.
+    /// Converts a mailbox into a spool recipient.
     fn spooled(&self, mailbox: MailboxId, asked: &Asked) -> Option<RelayRecipient> {
         let account = self.directory.account(AccountId(mailbox.0))?;
         let own = self.directory.address_of(&account);
@@ -677,8 +701,9 @@ impl Context {
         Some(RelayRecipient { address, original, notify })
     }
 
-    /// Moves full mailboxes to the spool, so that one full member does not keep a message from a group: it is tried again
-    /// until there is room or it is given up with a report. False when nobody else is left.
+    /// Moves full mailboxes to the spool, so that one member's quota does not block mail to a
+    /// group. They are retried until they have room or the message bounces. Returns `false` if no
+    /// other recipient remains.
     fn set_aside(&self, plan: &mut Plan, full: &[MailboxId]) -> bool {
         let full: BTreeSet<&MailboxId> = full.iter().collect();
         if plan.relay.is_empty() && plan.local.keys().all(|mailbox| full.contains(mailbox)) {
@@ -687,7 +712,8 @@ impl Context {
         full.into_iter().all(|mailbox| self.put_aside(plan, *mailbox))
     }
 
-    /// False if the mailbox has no address to be spooled for.
+    /// Moves a mailbox to the spool. Returns `false` if it has no address under which it can be
+    /// spooled.
     fn put_aside(&self, plan: &mut Plan, mailbox: MailboxId) -> bool {
         let Some(asked) = plan.local.get(&mailbox) else { return true };
         let Some(recipient) = self.spooled(mailbox, asked) else { return false };
@@ -708,12 +734,12 @@ fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
     }
 }
 
-/// An address as every program reads it.
+/// Returns an address in the strict syntax that every release can parse.
 fn quoted(address: &str) -> String {
     Address::parse(address).map_or_else(|| address.to_owned(), |path| path.address.strict())
 }
 
-/// The host that wrote a Received field, lower case: what stands behind `by`.
+/// Returns the host in the `by` clause of a Received field, in lower case.
 fn taken_by(received: &str) -> Option<String> {
     let mut words = received.split([' ', '\t']).filter(|word| !word.is_empty());
     words.find(|word| word.eq_ignore_ascii_case("by"))?;

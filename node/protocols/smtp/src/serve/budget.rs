@@ -1,18 +1,19 @@
-//! Memory for messages that are being received, over all connections.
+//! The memory budget for messages that are being received, shared by all connections.
 
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
 };
 
-/// Most bytes of unfinished messages at a time. Whoever would go beyond gets 452.
+/// Maximum total size of incomplete messages in bytes. A message that would exceed it gets a 452
+/// reply.
 pub(crate) const MAX_HELD: usize = 512 << 20;
 
-/// Bytes held by all connections.
+/// The number of bytes buffered by all connections.
 #[derive(Debug, Default)]
 pub(super) struct Budget(AtomicUsize);
 
-/// Bytes held by one connection; given back when dropped.
+/// The bytes buffered by one connection, released on drop.
 #[derive(Debug)]
 pub(super) struct Share {
     budget: Arc<Budget>,
@@ -24,7 +25,8 @@ impl Share {
         Self { budget, held: 0 }
     }
 
-    /// The connection holds so many bytes now. False: that is too much.
+    /// Sets the number of bytes that the connection has buffered. Returns `false` if the budget is
+    /// exceeded.
     pub(super) fn set(&mut self, held: usize) -> bool {
         let before = self.held;
         self.held = held;

@@ -1,4 +1,5 @@
-//! One connection: moves bytes between socket and session, and does what the session says.
+//! A client connection: moves bytes between the socket and the session, and performs the session's
+//! actions.
 
 use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
@@ -22,27 +23,27 @@ use crate::{
     session::{Action, Answer, Expects, Limits, Mode, Session, Settings},
 };
 
-/// Bytes read at once; also the most that a client can send ahead.
+/// The read buffer size in bytes, which also bounds how much pipelined input is buffered.
 const READ_SIZE: usize = 32 * 1024;
 
-/// Who is at the other end.
+/// The client of a connection.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub(super) address: IpAddr,
-    /// Our end.
+    /// The local address of the connection.
     pub(super) local: Option<IpAddr>,
-    /// What it calls itself.
+    /// The client's HELO name.
     pub(super) helo: String,
-    /// It said EHLO.
+    /// The client sent EHLO.
     pub(super) extended: bool,
-    /// TLS version and cipher suite.
+    /// The TLS version and cipher suite.
     pub(super) tls: Option<String>,
 }
 
 pub(super) struct Connection {
     pub(super) context: Arc<Context>,
     pub(super) exchange: Option<Exchange>,
-    /// The right of who signed on to go on.
+    /// Signals when the authenticated user's access is revoked.
     pub(super) standing: Option<Standing>,
     mode: Mode,
     peer: Peer,
@@ -52,7 +53,7 @@ pub(super) struct Connection {
     pub(super) pass: Pass,
 }
 
-/// Serves a connection to its end. Whatever goes wrong ends this connection only.
+/// Serves a connection until it ends. An error affects only this connection.
 pub(super) async fn run(
     socket: TcpStream,
     mode: Mode,
@@ -75,7 +76,8 @@ pub(super) async fn run(
     let settings = Settings {
         host: context.host.clone(),
         mode,
-        // who sends mail and knows no TLS of ours would try it for ever, so it comes as it can
+        // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
+        // offered to it after a failed handshake.
         tls_available: mode != Mode::Transfer || !context.tls.has_failed_with(address),
         tls: peer.tls.is_some(),
         limits: Limits {
@@ -132,7 +134,7 @@ impl Connection {
         }
     }
 
-    /// Tells the session which mechanisms it may offer.
+    /// Updates the SASL mechanisms that the session advertises.
     fn offer(&mut self) {
         if self.mode.is_submission() {
             let mechanisms = self.context.auth.offered(&self.origin());
@@ -180,7 +182,8 @@ impl Connection {
         }
     }
 
-    /// Reads some bytes; `None` when it was too late or the service stops, which the session has been told.
+    /// Reads from the client. Returns `None` after notifying the session of a timeout, a revocation
+    /// or a shutdown.
     async fn read(
         &mut self,
         stream: &mut Box<dyn Stream>,
@@ -214,7 +217,7 @@ impl Connection {
         }
     }
 
-    /// Longest silence and longest time in all.
+    /// Returns the idle timeout and the total timeout.
     fn patience(&self, expects: Expects) -> (Duration, Duration) {
         let timeouts = &self.context.timeouts;
         match expects {
@@ -224,7 +227,7 @@ impl Connection {
         }
     }
 
-    /// Sends what the session has to say; whether there was anything.
+    /// Sends the session's pending output and returns whether there was any.
     async fn flush(&mut self, stream: &mut Box<dyn Stream>) -> io::Result<bool> {
         let output = self.session.take_output();
         if output.is_empty() {
@@ -293,7 +296,7 @@ impl Connection {
     }
 }
 
-/// What is said to who may not go on.
+/// Logs the revocation of a user's access and returns the reply for it.
 fn put_out(cause: &Ended) -> Reply {
     tracing::info!(target: "security", cause = ?cause.to_string(), "submission ended");
     match cause {

@@ -1,5 +1,6 @@
-//! Recipients of our domains that are at another server: a company moves from one to the other, or this is the backup of another one.
-//! Whether they exist is asked there while the sender waits, so that nobody gets a report about them later.
+//! Split-domain routing: recipients in a local domain may be hosted on another server, during a
+//! migration or because this server is a backup MX. They are verified with a callout during RCPT,
+//! which avoids backscatter.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -12,18 +13,19 @@ use crate::{
     sender::{Asker, Said},
 };
 
-/// How long an answer counts.
+/// How long callout results are cached.
 const KNOWN: Duration = Duration::from_secs(24 * 3600);
 const UNKNOWN: Duration = Duration::from_secs(600);
-/// Most answers that are remembered.
+/// Maximum number of cached callout results.
 const MAX_ANSWERS: usize = 50_000;
 
-/// What the other servers have said, and when.
+/// The cached callout results and their times.
 #[derive(Default)]
 pub(super) struct Answers(Mutex<HashMap<String, (Duration, bool)>>);
 
 impl Context {
-    /// Where mail goes for an address of ours that nobody here has. `None`: nowhere, there is no other server.
+    /// Resolves an address in a local domain that has no local recipient. Returns `None` if the
+    /// domain has no other server.
     pub(super) async fn elsewhere(&self, address: &Address) -> Option<Result<Vec<Target>, Reply>> {
         let domain = self.directory.domain_named(address.domain())?;
         let relay = self.directory.elsewhere(domain.id)?;
@@ -45,7 +47,8 @@ impl Context {
                 self.remember(&text, now, false);
                 Err(Reply::NoSuchMailbox)
             }
-            // whom it had yesterday it has today; and a backup is there for exactly this moment
+            // A recipient that was verified earlier is assumed to still exist, and a backup MX
+            // exists precisely for such an outage.
             Said::Nothing(_) if known.is_some_and(|(_, yes)| yes) || self.is_backup(domain.id) => {
                 here()
             }
@@ -73,7 +76,7 @@ impl Context {
         answers.insert(address.to_lowercase(), (now, yes));
     }
 
-    /// Whether nobody of this domain has a mailbox here.
+    /// Returns whether the domain has no local users.
     fn is_backup(&self, domain: DomainId) -> bool {
         let listing =
             Listing { domain: Some(domain), kind: Some("user"), limit: 1, ..Listing::default() };

@@ -1,4 +1,4 @@
-//! Another server is back and asks for the mail that waits here for its domain (ETRN, RFC 1985).
+//! ETRN (RFC 1985): a server that is back online requests the mail queued for its domain.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -9,17 +9,20 @@ use posthouse_store::{Request, Response, SpoolId};
 use super::Context;
 use crate::codec::Reply;
 
-/// Strangers ask for it as well: once in this time is enough.
+/// The minimum interval between flushes of a domain, because unauthenticated clients can also send
+/// ETRN.
 const PAUSE: Duration = Duration::from_secs(60);
-/// Most messages of a store that are tried at once; the others follow by themselves.
+/// Maximum number of entries per store that one ETRN covers. The others follow the normal retry
+/// schedule.
 const MAX: u32 = 10_000;
 
-/// When which domain was asked for.
+/// The time of the last ETRN for each domain.
 #[derive(Default)]
 pub(super) struct Flushed(Mutex<HashMap<DomainId, Duration>>);
 
 impl Context {
-    /// Tries to send all mail for a domain that another server has. Says the same whether there is any.
+    /// Retries all queued mail for a split domain. The reply does not reveal whether any mail is
+    /// queued.
     pub(super) async fn flush(&self, name: &str) -> Reply {
         let domain = self.directory.domain_named(name);
         let Some(domain) = domain.filter(|domain| self.directory.elsewhere(domain.id).is_some())

@@ -1,4 +1,4 @@
-//! Mail that somebody sends with the address of a shared mailbox, or as the deputy of a colleague.
+//! Sending as a shared mailbox, or as a delegate on behalf of another user.
 
 use std::sync::Arc;
 
@@ -16,13 +16,14 @@ use crate::{
 };
 
 impl Context {
-    /// Whether an address is the user's to send from, or that of somebody for whom he acts.
+    /// Returns whether the user may send as `address` or on behalf of its owner.
     pub(super) fn may_send_from(&self, user: AccountId, address: &str) -> bool {
         self.directory.may_send_as(user, address)
             || self.directory.sends_for(user, address).is_some()
     }
 
-    /// Who writes for a person is named as the sender (RFC 5322 §3.6.2). A shared mailbox is nobody else than its members.
+    /// Ensures that a delegate is named in the Sender field (RFC 5322 §3.6.2). Members who send as
+    /// a shared mailbox need no Sender field.
     pub(super) fn with_sender(
         &self,
         user: AccountId,
@@ -50,7 +51,7 @@ impl Context {
         }
     }
 
-    /// The account other than the user's own that a message is from.
+    /// Returns the account on whose behalf the user sends the message, if any.
     pub(super) fn author(&self, user: &User, message: &[u8]) -> Option<Arc<Account>> {
         let header = Header::of(message);
         let from = addresses(&header.text(&header.all("From").next()?), usize::MAX);
@@ -58,18 +59,20 @@ impl Context {
         self.directory.account(from.find_map(|one| self.directory.sends_for(user.account, &one))?)
     }
 
-    /// What puts a copy among the sent mail of its author, with the command that accepts the message.
+    /// Returns a spool recipient that saves a copy in the author's Sent folder, as part of the
+    /// request that accepts the message.
     pub(super) fn sent_copy(&self, author: &Account) -> Option<RelayRecipient> {
         if author.user().is_none() || self.stores.level() < Request::OBJECTS_LEVEL {
             return None;
         }
-        // for the queue and the history, and another one than it has as a recipient
+        // This address appears in the queue and in message tracking, and must differ from the
+        // author's address as a recipient.
         let address = format!("Sent/{}", self.directory.address_of(author)?);
         let original = Some(author.id.0.to_string());
         Some(RelayRecipient { address, original, notify: MAILBOX | SENT })
     }
 
-    /// What the members of a shared mailbox are told of a message that one of them sends.
+    /// Returns the audit entry for a message that a member sends from a shared mailbox.
     pub(super) fn deed(
         &self,
         user: &User,
@@ -95,7 +98,7 @@ impl Context {
         Some((MailboxId(mailbox.0), deed))
     }
 
-    /// Nobody waits for that.
+    /// Writes the audit entry in the background.
     pub(super) fn note_sent(&self, (mailbox, deed): (MailboxId, Deed)) {
         let (stores, now) = (self.stores.clone(), self.env.clock.now());
         let note = async move { stores.note_deed(mailbox, &deed, now).await };

@@ -1,21 +1,22 @@
-//! Who tries out names: strangers that ask for too many unknown recipients, and bring nothing for anybody, are turned away for a while.
+//! Protection against directory harvesting: clients that try too many unknown recipients without
+//! delivering a message are blocked temporarily.
 
 use std::{collections::HashMap, net::IpAddr, time::Duration};
 
 use parking_lot::Mutex;
 
-/// Unknown recipients from one address within [`WINDOW`] before it is turned away.
+/// The number of unknown recipients from one IP address within [`WINDOW`] at which it is blocked.
 pub(crate) const MAX_UNKNOWN: u32 = 100;
-/// Window, and how long an address is turned away at most.
+/// The counting window, which is also the longest duration of a block.
 const WINDOW: Duration = Duration::from_secs(3600);
-/// Most addresses remembered.
+/// Maximum number of tracked IP addresses.
 const MAX_ADDRESSES: usize = 100_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Harvest(Mutex<HashMap<IpAddr, (u32, Duration)>>);
 
 impl Harvest {
-    /// An unknown recipient was asked for. `now` is the monotonic clock.
+    /// Counts an unknown recipient. `now` is the monotonic clock.
     pub(super) fn note(&self, address: IpAddr, now: Duration) {
         let mut counts = self.0.lock();
         if counts.len() >= MAX_ADDRESSES {
@@ -31,12 +32,13 @@ impl Harvest {
         entry.0 = entry.0.saturating_add(1);
     }
 
-    /// A message for somebody here came from there: whoever that is, passes on mail.
+    /// Resets the count of a client that has delivered a message, which shows that it is a real
+    /// mail server.
     pub(super) fn forgive(&self, address: IpAddr) {
         self.0.lock().remove(&address);
     }
 
-    /// Whether the address is turned away now.
+    /// Returns whether the IP address is currently blocked.
     pub(super) fn is_blocked(&self, address: IpAddr, now: Duration) -> bool {
         let counts = self.0.lock();
         counts.get(&address).is_some_and(|(count, start)| {

@@ -1,6 +1,7 @@
-//! Mail is judged before it is accepted: whoever is refused hears it from his own server.
+//! Filters mail before it is accepted, so that a rejected sender is notified by the sending server.
 //!
-//! What strangers send is asked about everything; what our users and devices send, only about what it has attached.
+//! Mail from external senders undergoes all checks. Mail from local users and devices is checked
+//! only for its attachments and for viruses.
 
 mod case;
 mod files;
@@ -37,14 +38,15 @@ use crate::{
 use case::{Case, Wishes};
 use refusal::refusal;
 
-/// How long scanners and filters of others are waited for.
+/// The timeout for virus scanners and external spam filters.
 const SCANNING: Duration = Duration::from_secs(15);
-/// Larger messages take too long to hash and read beside other connections.
+/// Larger messages are filtered on a blocking thread, because hashing and parsing them would stall
+/// other connections.
 const LARGE: usize = 256 << 10;
-/// Most trusted servers that a message came by.
+/// Maximum number of trusted relays that are skipped in the Received fields.
 const MAX_TRUSTED: usize = 10;
 
-/// What judging remembers.
+/// The filter state that persists between messages.
 #[derive(Default)]
 pub(crate) struct Filter {
     pub(crate) lists: Lists,
@@ -53,15 +55,15 @@ pub(crate) struct Filter {
     pub(super) lessons: Option<Lessons>,
 }
 
-/// The scanners of the settings.
+/// The configured virus scanners.
 pub(super) struct Scanning {
     pub(super) places: Vec<Place>,
-    /// How long mail waits for them at most; `None`: for ever.
+    /// How long mail is deferred while the scanners are unavailable. `None` means indefinitely.
     patience: Option<Duration>,
 }
 
 impl Scanning {
-    /// Without scanners nothing is found.
+    /// Scans a message. If no scanner is configured, the message counts as clean.
     async fn scan(&self, filter: &Filter, letter: &Letter<'_>) -> Scanned {
         if self.places.is_empty() {
             return Scanned::Clean;
@@ -74,19 +76,21 @@ fn not_scanned(why: &str) -> Reason {
     Reason::own("not-scanned", 0, why)
 }
 
-/// What came of it.
+/// The result of filtering a message.
 struct Judged {
     verdict: Verdict,
-    /// No scanner has answered: the sender should try again.
+    /// No scanner responded, so the client must retry.
     not_now: bool,
-    /// Fields that say so in the message.
+    /// The header fields that record the result in the message.
     fields: String,
-    /// That it is spam, or that it is none, where that is known without anybody sorting it.
+    /// Whether to train on the message as spam or as ham, if its class is certain without user
+    /// feedback.
     teaches: Option<bool>,
 }
 
 impl Context {
-    /// Judges a message, and writes into it what was found out. The error is what its sender is told.
+    /// Filters a message and prepends the result fields to it. The error contains the rejection for
+    /// the client.
     pub(super) async fn judge(
         &self,
         peer: &Peer,
@@ -108,7 +112,7 @@ impl Context {
         };
         transaction.message = [judged.fields.as_bytes(), &message].concat();
         match refusal(&judged) {
-            // without a scanner nothing was decided yet
+            // If the scanner was unavailable, there is no verdict yet.
             Some(refused) => {
                 Err((refused, Some(judged.verdict).filter(|one| one.action == Action::Refuse)))
             }
@@ -116,7 +120,7 @@ impl Context {
         }
     }
 
-    /// `None`: there is nothing to say about it.
+    /// Runs the checks that apply to the client. Returns `None` if there is nothing to report.
     async fn look_at(
         &self,
         peer: &Peer,
@@ -131,7 +135,7 @@ impl Context {
         }
         let case = self.case((peer, origin), transaction, message).await;
         let message = message.clone();
-        // each domain reads it for itself
+        // The message is tokenised separately for each domain.
         if message.len().saturating_mul(case.domains.len()) <= LARGE {
             return Ok(Some(case.judge(message).await));
         }
@@ -140,7 +144,8 @@ impl Context {
         judged.map(Some).map_err(|_| Reply::NotJudged)
     }
 
-    /// Nobody will have what is refused: its words are kept for whoever finds that this was wrong.
+    /// Trains the Bayes filter if the class is certain. A rejected message is not stored, so its
+    /// tokens are kept in case an administrator reclassifies it.
     async fn learn(&self, id: &str, judged: &Judged, to: &Transaction, message: &Arc<Vec<u8>>) {
         let domains = || self.domains_of(to).into_iter().map(|(domain, _)| domain);
         if let (Some(lessons), Some(is_spam)) = (&self.filter.lessons, judged.teaches) {
@@ -158,7 +163,8 @@ impl Context {
         }
     }
 
-    /// Without an origin nobody can tell who has sent it.
+    /// Collects the input for checking inbound mail. Without `origin` the sender cannot be
+    /// identified, and the DNS checks are skipped.
     async fn case(
         &self,
         (peer, origin): (&Peer, Option<(IpAddr, String)>),
@@ -221,7 +227,7 @@ impl Context {
         Scanning { places, patience: (minutes > 0).then(|| Duration::from_secs(minutes * 60)) }
     }
 
-    /// The domains of the recipients, each once and with its name.
+    /// Returns the id and name of each distinct local recipient domain.
     fn domains_of(&self, transaction: &Transaction) -> Vec<(DomainId, String)> {
         let named = transaction.recipients.iter().map(|to| to.address.domain());
         let found = named.filter_map(|name| self.directory.domain_named(name));
@@ -231,11 +237,12 @@ impl Context {
         domains
     }
 
-    /// Who has sent it: of what trusted servers pass on, whoever they had it from.
+    /// Returns the IP address and HELO name of the original client. For mail from a trusted relay
+    /// they are taken from the Received fields.
     fn came_from(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
         if self.passes_on(peer.address) {
             let header = Header::of(message);
-            // a gateway may hand a message to itself: the first address of somebody else counts
+            // A gateway may pass a message to itself, so the first untrusted address counts.
             for field in header.all("Received").take(MAX_TRUSTED) {
                 let (address, helo) = trace::hop(&header.text(&field))?;
                 if !is_own(address) && !self.passes_on(address) {
@@ -261,13 +268,14 @@ impl Context {
         Limits { junk: points(key::FILTER_JUNK), refuse: points(key::FILTER_REFUSE), obey }
     }
 
-    /// Whether an address is there only so that spammers write to it.
+    /// Returns whether an address is a spam trap.
     pub(super) fn is_trap(&self, address: &str) -> bool {
         let traps = self.directory.text(key::FILTER_TRAPS);
         traps.split(',').any(|trap| trap.trim().eq_ignore_ascii_case(address))
     }
 
-    /// Whether a recipient's mailbox is one of a group, or is that of an account.
+    /// Returns whether the target mailbox belongs to the account with this address, or to a member
+    /// of the group with this address.
     fn reaches(&self, target: &Target, address: &str) -> bool {
         let Target::Mailbox(account) = target else { return false };
         let named = self.directory.with_address(address);

@@ -1,4 +1,5 @@
-//! Users who have mail of their own domain only ([`posthouse_directory::MailLimits`]).
+//! Delivery restrictions for restricted lists and for users who are limited to their own domain
+//! ([`posthouse_directory::MailLimits`]).
 
 use posthouse_directory::{AccountId, Limited, Target, Waiting, name};
 use posthouse_mime::Header;
@@ -9,14 +10,16 @@ use crate::{
     session::{Transaction, User},
 };
 
-/// Who mail comes from, as far as these limits go.
+/// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sender {
-    /// A user who has signed on.
+    /// An authenticated user.
     User(AccountId),
-    /// Somebody else.
+    /// An unauthenticated client.
     Stranger,
-    /// Somebody else who gives no sender, as reports do. Whether it is one shows when the message is there: [`Context::only_reports`].
+    /// An unauthenticated client with the null sender, as used by DSNs.
+    /// [`SmtpContext::restrict_unless_report`] checks whether the message is a report once it has
+    /// arrived.
     Nobody,
 }
 
@@ -31,8 +34,9 @@ impl Sender {
 }
 
 impl Context {
-    /// Leaves those whom the mail may reach, and says whether somebody was left out. Refuses if nobody is left, or if the sender would
-    /// not learn who does not get it.
+    /// Removes the targets that the sender may not reach and returns whether any were removed.
+    /// Rejects the recipient if no target remains, or if the sender would not learn who is left
+    /// out.
     pub(super) fn within_limits(
         &self,
         sender: Sender,
@@ -44,11 +48,13 @@ impl Context {
             Sender::Stranger => None,
             Sender::Nobody => return self.take_reports(address, targets),
         };
-        // RFC 5321 §4.5.1: postmaster can always be reached, and so can those who are told of abuse
+        // Postmaster must always be reachable (RFC 5321 §4.5.1), and the same applies to the abuse
+        // address.
         if name::is_role(address.local()) {
             return Ok(false);
         }
-        // who has this address gets the mail, and the rest would have been copies
+        // If the owner of the address receives the mail, the removed targets would only have
+        // received copies.
         let text = address.to_string();
         let gets_it = |target: &Target| match target {
             Target::Mailbox(account) => self.directory.is_address_of(*account, &text),
@@ -75,20 +81,22 @@ impl Context {
         self.directory.account(account).is_some_and(|account| account.user().is_none())
     }
 
-    /// Of those whom mail for a closed list would reach, only the user who has the same address, or where his mail goes.
+    /// Reduces the targets of a restricted list to the user who has the same address, or to that
+    /// user's forwarding targets.
     fn keep_namesakes(&self, closed: AccountId, address: &str, targets: &mut Vec<Target>) {
         if !self.is_list(closed) {
             return targets.clear();
         }
         let own = self.directory.resolve_user(address, Waiting::default()).targets;
         targets.retain(|target| match target {
-            // with a subaddress, too
+            // This comparison also matches subaddresses.
             Target::Mailbox(user) if self.directory.is_address_of(*user, address) => true,
             target => own.contains(target),
         });
     }
 
-    /// Reports reach people, and lists that somebody sends as; a closed list has sent nothing that could be reported on.
+    /// Applies the restrictions for the null sender. Reports may reach users, and lists that
+    /// members can send as. Any other restricted list has sent nothing that could cause a report.
     fn take_reports(&self, address: &Address, targets: &mut Vec<Target>) -> Result<bool, Reply> {
         let text = address.to_string();
         let closed =
@@ -100,7 +108,8 @@ impl Context {
         if targets.is_empty() { Err(Reply::NotFromOutside) } else { Ok(true) }
     }
 
-    /// Of what comes from nobody, only reports reach those who have mail of their own domain only: anybody can leave the sender out.
+    /// Applies the restrictions for unauthenticated senders to a null-sender message that is not a
+    /// report, because any client can use the null sender.
     pub(super) fn only_reports(
         &self,
         user: Option<&User>,
@@ -119,7 +128,7 @@ impl Context {
     }
 }
 
-/// RFC 6522: delivery reports and the like.
+/// Returns whether the message is a multipart/report (RFC 6522), such as a DSN.
 fn is_report(message: &[u8]) -> bool {
     let header = Header::of(message);
     let kinds: Vec<String> = header.all("Content-Type").map(|field| header.text(&field)).collect();

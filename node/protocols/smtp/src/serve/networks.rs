@@ -1,4 +1,4 @@
-//! What the address of a client says about it.
+//! Classifies clients by IP address.
 
 use std::net::IpAddr;
 
@@ -12,22 +12,24 @@ fn is_listed(address: IpAddr, setting: &str) -> bool {
 }
 
 impl Context {
-    /// Whether whoever asks for unknown recipients from there passes on what others send: own devices, and the servers of the setting.
+    /// Returns whether the client is on a private network or is a trusted relay. Such clients pass
+    /// on mail from others, so their unknown recipients are not counted.
     pub(super) fn is_trusted(&self, address: IpAddr) -> bool {
         is_own(address) || is_listed(address, &self.directory.text(key::SMTP_TRUSTED_NETWORKS))
     }
 
-    /// Whether a server of the setting is there, which passes on what others send.
+    /// Returns whether the client is a relay in the configured trusted networks.
     pub(super) fn passes_on(&self, address: IpAddr) -> bool {
         is_listed(address, &self.directory.text(key::SMTP_TRUSTED_NETWORKS))
     }
 
-    /// Whether a device may send mail to outside from there without signing on.
+    /// Returns whether the client may relay to external recipients without authenticating.
     pub(super) fn may_send(&self, address: IpAddr) -> bool {
         is_listed(address, &self.directory.text(key::SMTP_SENDING_NETWORKS))
     }
 
-    /// The domain that a device of ours means when it gives none: that of the address that it came to, or the primary one.
+    /// Returns the domain that qualifies the addresses of a client on a private network: the domain
+    /// mapped to the local IP address, or else the primary domain.
     pub(super) fn home(&self, peer: &Peer) -> Option<String> {
         if !is_own(peer.address) {
             return None;

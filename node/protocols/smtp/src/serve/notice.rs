@@ -1,5 +1,5 @@
-//! What the program itself has to tell those who look after it: a message to postmaster, which is an address of the main domain
-//! that somebody has given away, or the mailboxes of the administrators.
+//! Sends the server's own notifications to postmaster. That address resolves to its assigned owner
+//! in the primary domain, or else to the administrators' mailboxes.
 
 use super::Context;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 };
 
 impl Context {
-    /// Delivers it as any other mail: on return a majority has it on disk. The error says why not.
+    /// Delivers a notification like any other message. On success, a quorum has it on disk.
     pub async fn tell_administrators(&self, subject: &str, text: &str) -> Result<(), String> {
         let to = Address::postmaster(&self.directory.cluster_name());
         let refused = |reply: Reply| format!("it is refused with code {}", reply.code());
@@ -19,7 +19,7 @@ impl Context {
         let message = notice((&self.host, id, at), (&own, &own), subject, text);
         let parameters =
             MailParameters { body: BodyType::EightBitMime, ..MailParameters::default() };
-        // no report comes back to nobody
+        // The message has the null sender, so no DSN is requested.
         let recipient = Recipient { address: to, original: None, notify: 0, targets };
         let transaction = Transaction {
             mail: MailFrom { path: None, parameters },

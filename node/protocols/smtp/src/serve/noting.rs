@@ -1,4 +1,4 @@
-//! What was taken and what was not: for whoever asks where a message is, and as numbers.
+//! Records acceptances and rejections in message tracking and in the metrics.
 
 use std::{collections::HashSet, net::IpAddr};
 
@@ -11,14 +11,15 @@ use crate::{
     session::{NotTaken, User},
 };
 
-/// Addresses that are noted in a minute as turned away: a flood must not push messages out of the history.
+/// Maximum number of refused client addresses recorded per minute, so that a flood cannot push
+/// messages out of the tracking log.
 const MAX_TURNED_AWAY: usize = 20;
 
-/// A minute, and who was noted in it.
+/// The current minute and the client addresses recorded in it.
 #[derive(Default)]
 pub(super) struct TurnedAway(Mutex<(u64, HashSet<IpAddr>)>);
 
-/// What an answer says has happened.
+/// Returns the tracking event type for a reply.
 pub(super) fn what(reply: Reply) -> What {
     match reply.code() {
         ..400 => What::Accepted,
@@ -27,7 +28,7 @@ pub(super) fn what(reply: Reply) -> What {
     }
 }
 
-/// Why something is not taken where no verdict says it, as figures count it.
+/// Returns the statistics category for a rejection that has no filter verdict.
 pub(super) fn cause(reply: Reply) -> String {
     use Reply::*;
     let cause = match reply {
@@ -60,7 +61,7 @@ impl Context {
         }
     }
 
-    /// Notes what was refused before there was a message to judge.
+    /// Records a rejection that occurred before there was a message to filter.
     pub(super) fn note_not_taken(&self, from: IpAddr, user: Option<&User>, not: NotTaken) {
         let (code, _, text) = not.reply.parts();
         self.record(Event {

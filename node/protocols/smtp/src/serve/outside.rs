@@ -1,4 +1,5 @@
-//! What users write to outside counts, by whichever way they do it ([`crate::outside`]).
+//! Applies the delivery restrictions and the outbound rate limit ([`crate::rate_limit`]) to mail
+//! that users send without SMTP.
 
 use posthouse_directory::Account;
 
@@ -6,12 +7,13 @@ use super::{Context, mail_limits::Sender, recipient::parse_remote};
 use crate::outside::mark;
 
 impl Context {
-    /// Whether somebody may write to these people with an invitation, by the same rules as with a mail program. The error says why not.
+    /// Checks whether an account may send an invitation to these recipients, under the same rules
+    /// as for a mail client. The error gives the reason for a rejection.
     pub async fn may_write(&self, account: &Account, to: &[String]) -> Result<(), String> {
         let mut outside = 0;
         for text in to {
             let Some(address) = parse_remote(text) else { continue };
-            // whom nobody knows comes back as a report
+            // An unknown recipient causes a bounce later.
             let Ok(mut targets) = self.targets(true, &address) else { continue };
             self.within_limits(Sender::User(account.id), &address, &mut targets)
                 .map_err(|reply| format!("{text}: {}", reply.parts().2))?;

@@ -1,4 +1,5 @@
-//! Into which folder of a mailbox a message goes: as was decided when it was accepted, and as its owner's list of senders says.
+//! Selects the delivery folder from the filter verdict recorded at acceptance and from the mailbox
+//! owner's allow and block lists.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -18,18 +19,18 @@ use uuid::Uuid;
 /// Maximum number of From addresses that are compared with allow and block lists.
 pub(super) const MAX_AUTHORS: usize = 10;
 
-/// Who has written a message, as this server has noted it in there.
+/// The author of a message, as this server recorded it in the header.
 struct Author {
     addresses: Vec<String>,
     proven: Option<String>,
     client: Option<IpAddr>,
 }
 
-/// A message that is to be put somewhere.
+/// Selects the folder of one message for each mailbox.
 pub(crate) struct Placing<'a> {
     message: &'a [u8],
     is_junk: bool,
-    /// Ids of domains for whose users it is spam all the same.
+    /// The ids of domains for whose users the message is junk despite the overall verdict.
     junk_in: Vec<Uuid>,
     author: OnceLock<Author>,
 }
@@ -58,14 +59,14 @@ impl<'a> Placing<'a> {
         })
     }
 
-    /// The address of its author, if it is proven to come from there.
+    /// Returns the author's address if its domain is authenticated.
     pub(crate) fn proven_author(&self) -> Option<&str> {
         let Author { addresses, proven, .. } = self.author();
         let (address, proven) = addresses.first().zip(proven.as_ref())?;
         address.rsplit_once('@')?.1.eq_ignore_ascii_case(proven).then_some(address)
     }
 
-    /// The folder in this mailbox.
+    /// Returns the delivery folder for `mailbox`.
     pub(crate) fn folder(&self, directory: &Directory, mailbox: MailboxId) -> FolderUse {
         self.by_list(directory, mailbox).unwrap_or_else(|| self.usual(directory, mailbox))
     }
@@ -80,7 +81,8 @@ impl<'a> Placing<'a> {
         }
     }
 
-    /// The folder that the owner's list of senders puts it into, if that is not the usual one.
+    /// Returns the folder that the owner's allow or block list selects, if it differs from the
+    /// default folder.
     pub(crate) fn by_list(&self, directory: &Directory, mailbox: MailboxId) -> Option<FolderUse> {
         directory.document(Space::SenderList, mailbox.0.as_bytes())?;
         let Author { addresses, proven, client } = self.author();

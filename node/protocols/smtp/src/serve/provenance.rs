@@ -1,4 +1,4 @@
-//! What the archive keeps of a transaction.
+//! Builds the envelope data that the archive stores for a transaction.
 
 use posthouse_directory::Target;
 use posthouse_store::{Addressed, MailboxId, Provenance, Reached};
@@ -6,7 +6,7 @@ use posthouse_store::{Addressed, MailboxId, Provenance, Reached};
 use super::connection::Peer;
 use crate::session::{Recipient, Transaction, User};
 
-/// Without a peer the message is of the program itself.
+/// Returns the provenance of a message. `peer` is `None` for a message that the server generated.
 pub(super) fn provenance(
     peer: Option<&Peer>,
     user: Option<&User>,

@@ -1,4 +1,4 @@
-//! Where a recipient leads: the directory's answer, and whether there is room.
+//! Resolves recipients in the directory and checks their quota.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -13,21 +13,22 @@ use crate::{
     session::{Mode, Recipient},
 };
 
-/// Most accounts looked at to find who administers, for mail to postmaster and the like.
+/// Maximum number of accounts scanned to find the administrators for postmaster and other role
+/// addresses.
 const MAX_POSTMASTER_SCAN: usize = 1000;
 
 const DAY: u64 = 24 * 3_600_000;
 
-/// How long a store is asked whether there is room.
+/// The timeout for a quota check.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Whether an address is that of a room or thing that can be booked.
+/// Returns whether an address belongs to a bookable room or piece of equipment.
 pub(crate) fn is_room(directory: &Directory, address: &str) -> bool {
     directory.holder_of(address).is_some_and(|one| matches!(one.kind, Kind::Resource(_)))
 }
 
 impl Context {
-    /// Answers RCPT.
+    /// Validates and resolves the recipient of a RCPT command.
     pub(super) async fn recipient(
         &self,
         mode: Mode,
@@ -97,13 +98,14 @@ impl Context {
         }
         let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
         if limited {
-            // the spool, which reports success, would resolve the address anew
+            // To issue a success DSN, the queue would resolve the address again without the
+            // restrictions.
             notify &= !SUCCESS;
         }
         Ok(Recipient { address, original, notify, targets })
     }
 
-    /// Who wrote what was passed on from here, when a report about it comes back.
+    /// Returns the original sender for a bounce that is addressed to an SRS address.
     fn behind(&self, address: &Address) -> Option<String> {
         if !srs::is_wrapped(address.local()) || !is_local(&self.directory, address.domain()) {
             return None;
@@ -115,7 +117,8 @@ impl Context {
 
     pub(super) fn targets(&self, may_relay: bool, address: &Address) -> Result<Vec<Target>, Reply> {
         if address.is_quoted() {
-            // no account has such a name, and `"a@b"@ours` must not be taken apart by anybody
+            // No account has a quoted name, and `"a@b"@local` must never be reinterpreted as
+            // another address.
             return match (is_local(&self.directory, address.domain()), may_relay) {
                 (true, _) => Err(Reply::NoSuchMailbox),
                 (false, true) => Ok(vec![Target::Remote(address.to_string())]),
@@ -144,7 +147,7 @@ impl Context {
             && self.stores.level() >= Request::OBJECTS_LEVEL
             && is_room(&self.directory, &address.to_string())
         {
-            // nobody looks after it, but it answers invitations
+            // The room has no manager, but it still replies to invitations.
             targets.push(Target::Remote(address.to_string()));
         }
         if targets.is_empty() && name::is_role(address.local()) {
@@ -157,7 +160,9 @@ impl Context {
         }
     }
 
-    /// RFC 5321 §4.5.1: there is always a postmaster. Here also where an own address of that name leads only to what cannot be used.
+    /// Returns the administrators' mailboxes, because postmaster must always exist
+    /// (RFC 5321 §4.5.1). They are also used if a configured postmaster address has no usable
+    /// target.
     fn administrators(&self) -> Vec<Target> {
         let listing =
             Listing { kind: Some("user"), limit: MAX_POSTMASTER_SCAN, ..Listing::default() };
@@ -166,11 +171,12 @@ impl Context {
         users.iter().map(|user| user.id).filter(full).map(Target::Mailbox).collect()
     }
 
-    /// Refuses when the mailbox is full or would be with a message of the announced size.
+    /// Rejects the recipient if the mailbox is full, or if a message of the declared size would
+    /// exceed its quota.
     async fn check_room(&self, account: AccountId, size: u64) -> Result<(), Reply> {
         let mailbox = MailboxId(account.0);
         if !self.stores.answers(self.stores.store_of(mailbox)) {
-            // the message waits in the spool; whether there is room shows when it is handed over
+            // The message will wait in the spool, and the quota is checked at delivery.
             return Ok(());
         }
         let wanted = mailbox_quota(&self.directory, account);
@@ -196,14 +202,15 @@ impl Context {
     }
 }
 
-/// Whether other servers send their reports there, and nobody has this address.
+/// Returns whether `address` is the built-in address for DMARC and TLS reports and is not assigned
+/// to an account.
 pub(super) fn is_for_reports(directory: &Directory, address: &Address) -> bool {
     address.local().eq_ignore_ascii_case(REPORTS)
         && is_local(directory, address.domain())
         && directory.resolve(&address.to_string()).targets.is_empty()
 }
 
-/// The reply to a store that has no answer.
+/// Logs a store error and returns the SMTP reply for it.
 pub(super) fn unavailable(error: &StoreError) -> Reply {
     tracing::error!(target: "error", %error, "mail cannot be taken");
     match error {
@@ -214,14 +221,14 @@ pub(super) fn unavailable(error: &StoreError) -> Reply {
     }
 }
 
-/// Limits of an account's mailbox: its own, or the default.
+/// Returns an account's own mailbox quota, or else the default quota.
 pub(crate) fn mailbox_quota(directory: &Directory, account: AccountId) -> Quota {
     let limits = directory.account(account).map(|account| directory.quota(&account));
     let (bytes, items) = limits.unwrap_or_default();
     Quota { bytes, items }
 }
 
-/// Makes mailboxes that do not exist yet.
+/// Creates the mailboxes that do not exist yet.
 pub(crate) async fn create_mailboxes(
     stores: &Stores,
     directory: &Directory,
@@ -234,7 +241,7 @@ pub(crate) async fn create_mailboxes(
     Ok(())
 }
 
-/// An address that an alias names; a malformed one is left out and logged.
+/// Parses the remote target of an alias. A malformed address is logged and skipped.
 pub(crate) fn parse_remote(text: &str) -> Option<Address> {
     let address = Address::parse(text).map(|path| path.address);
     if address.is_none() {

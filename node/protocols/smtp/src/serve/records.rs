@@ -1,4 +1,5 @@
-//! What DNS has to say about a domain before mail arrives and is believed, and what it says now.
+//! Compares the DNS records that a domain needs for mail delivery and sender authentication with
+//! those that are published.
 
 use std::net::IpAddr;
 
@@ -15,45 +16,44 @@ use tokio::time::{Duration, Instant};
 use super::{Context, networks::is_own};
 use crate::sender::{Found, Resolver, secret_name};
 
-/// How long name servers are waited for.
+/// The timeout for SPF evaluation.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Where calendars and contacts are.
+/// The TXT record that gives the CalDAV and CardDAV context path.
 const DAV: &str = "path=/dav/";
 
-/// What DNS says compared with what it should.
+/// The result of comparing a published record with the expected one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordState {
-    /// As it should be.
+    /// The record is correct.
     Right,
-    /// There is none.
+    /// The record does not exist.
     Missing,
-    /// There is another one.
+    /// The record has a different value.
     Wrong,
-    /// No name server answers.
+    /// No name server responded.
     Unknown,
 }
 
-/// A record.
+/// An expected DNS record and its current state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnsRecord {
-    /// Its whole name.
+    /// The fully qualified name.
     pub name: String,
-    /// Its type, such as `TXT`.
+    /// The record type, such as `TXT`.
     pub kind: &'static str,
-    /// What it should be; empty: whoever has the address knows it.
+    /// The expected value. It is empty for an address that only the administrator knows.
     pub value: String,
-    /// What there is.
+    /// The published values.
     pub found: Vec<String>,
-    /// How that compares.
     pub state: RecordState,
-    /// Mail does not work without it, or others do not believe ours.
+    /// Without this record, mail does not arrive or other servers do not trust outbound mail.
     pub needed: bool,
-    /// What it is for, or what is wrong with it.
+    /// The purpose of the record, or a description of the problem.
     pub text: String,
 }
 
-/// What is wanted, before DNS was asked.
+/// An expected record that has not been looked up yet.
 struct Wanted<'a> {
     resolver: &'a Resolver,
     name: String,
@@ -64,7 +64,7 @@ struct Wanted<'a> {
 }
 
 impl Wanted<'_> {
-    /// Asks, and lets `is_right` look at what there is.
+    /// Looks up the record and checks the published values with `is_right`.
     async fn ask(self, record: RecordType, is_right: impl Fn(&[String]) -> bool) -> DnsRecord {
         let Self { resolver, name, kind, value, needed, text } = self;
         let (found, state) = match resolver.find(&name, record).await {
@@ -88,7 +88,7 @@ fn plain(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// A record as people write it.
+/// Formats record data in zone file notation.
 fn shown(data: &RData) -> Option<String> {
     Some(match data {
         RData::MX(mx) => format!("{} {}", mx.preference, plain(&mx.exchange.to_ascii())),
@@ -108,7 +108,8 @@ fn squeezed(text: &str) -> String {
 }
 
 impl Context {
-    /// All records of a domain. Empty without DNS.
+    /// Returns all expected records of a domain with their state. The result is empty if there is
+    /// no resolver.
     pub async fn records(&self, domain: &Domain) -> Vec<DnsRecord> {
         let Some(resolver) = &self.resolver else { return Vec::new() };
         let nodes = self.directory.nodes().into_iter().filter(|node| node.is_member());
@@ -131,7 +132,7 @@ impl Context {
         records
     }
 
-    /// Addresses of a node and the names that they lead back to.
+    /// Checks the A, PTR and TLSA records of a node, and also returns its public addresses.
     async fn of_host(&self, resolver: &Resolver, host: &str) -> (Vec<DnsRecord>, Vec<IpAddr>) {
         let wanted = Wanted {
             resolver,
@@ -168,7 +169,8 @@ impl Context {
         (std::iter::once(own).chain(back).chain(key).collect(), addresses)
     }
 
-    /// The key of this node's certificate (DANE, RFC 7672): a wrong one keeps mail away, and none does no harm.
+    /// Checks the TLSA record for this node's certificate (DANE, RFC 7672). A wrong record blocks
+    /// inbound mail, whereas a missing one is harmless.
     async fn key_of(&self, resolver: &Resolver, host: &str) -> Option<DnsRecord> {
         let shown = self.tls.presented().filter(|_| host == plain(&self.host))?;
         let wanted = Wanted {
@@ -179,7 +181,8 @@ impl Context {
             needed: true,
             text: "The key of this server's certificate, for senders that check it by DNS. Only for a zone that is signed (DNSSEC), and a wrong one keeps mail away: change it before each new certificate, or remove it.",
         };
-        // others, such as those of an authority (2 1 1), say nothing of this certificate alone
+        // Other kinds of record, such as one for a CA (2 1 1), cannot be checked against this
+        // certificate alone.
         let is_ours = |one: &String| {
             let is_other = !one.starts_with("3 ") || one.split(' ').nth(2) != Some("1");
             is_other || one.ends_with(&shown.key) || one.ends_with(&shown.fingerprint)
@@ -310,7 +313,8 @@ impl Context {
         records
     }
 
-    /// Asked the way in which others ask it: may these addresses send for the domain?
+    /// Evaluates SPF as a receiving server would, to check that `addresses` may send mail for the
+    /// domain.
     async fn spf(
         &self,
         resolver: &Resolver,
@@ -333,7 +337,7 @@ impl Context {
         record.found.retain(|text| is_spf(&text));
         let relay = self.directory.relay_for(&format!("x@{}", domain.name));
         record.value = match record.found.first() {
-            // what stands there is for somebody: it stays
+            // The existing mechanisms serve other senders, so the suggested value keeps them.
             Some(there) if !there.contains(" mx") => there.replacen(char::is_whitespace, " mx ", 1),
             Some(there) => there.clone(),
             None => match &relay {
@@ -367,10 +371,12 @@ impl Context {
     }
 }
 
-/// Local part that reports of other servers are sent to. They are read here, and nobody's mailbox gets them.
+/// The local part that receives DMARC and TLS reports. The server processes them itself and
+/// delivers them to no mailbox.
 pub(crate) const REPORTS: &str = "mail-reports";
 
-/// Changes with the policy, so that others fetch it anew.
+/// Returns the MTA-STS policy id. It changes with the policy, so that other servers fetch the
+/// policy again.
 pub fn sts_id(mode: &str, hosts: &[String]) -> String {
     let hash = blake3::hash(format!("{mode} {}", hosts.join(" ")).as_bytes());
     hash.to_hex().chars().take(16).collect()

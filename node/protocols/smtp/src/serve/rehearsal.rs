@@ -1,4 +1,4 @@
-//! What administrators try out before mail depends on it.
+//! Diagnostics for administrators: relay host connection tests, ETRN polling and filter health.
 
 use posthouse_directory::{Pickup, Relay};
 use posthouse_filter::scan::Place;
@@ -6,17 +6,18 @@ use posthouse_filter::scan::Place;
 use super::Context;
 use crate::sender::Asker;
 
-/// How a relay host answered.
+/// The result of a test session with another server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rehearsal {
-    /// What both sides said, without passwords.
+    /// The session transcript, without passwords.
     pub talk: Vec<String>,
-    /// Why it would not take mail; empty: it does.
+    /// The reason for the failure, or empty on success.
     pub problem: String,
 }
 
 impl Context {
-    /// Signs on at a relay host and asks whether it takes mail. Sends none.
+    /// Authenticates to a relay host and checks whether it accepts the sender and recipient. No
+    /// message is sent.
     pub async fn rehearse(&self, relay: Relay, sender: &str, recipient: &str) -> Rehearsal {
         let Some(resolver) = &self.resolver else { return Rehearsal::default() };
         let asker = Asker { resolver, auth: &self.auth, host: &self.host };
@@ -24,7 +25,7 @@ impl Context {
         Rehearsal { talk, problem: outcome.err().unwrap_or_default() }
     }
 
-    /// Asks another server to send what waits there for domains of ours.
+    /// Sends ETRN to another server to request its queued mail for local domains.
     pub async fn pick_up(&self, pickup: Pickup) -> Rehearsal {
         let Some(resolver) = &self.resolver else { return Rehearsal::default() };
         let asker = Asker { resolver, auth: &self.auth, host: &self.host };
@@ -32,7 +33,7 @@ impl Context {
         Rehearsal { talk, problem: outcome.err().unwrap_or_default() }
     }
 
-    /// What of the filter does not work at the moment, one sentence each.
+    /// Returns one sentence for each filter component that is currently failing.
     pub fn filter_problems(&self) -> Vec<String> {
         let lists = self.filter.lists.problems().into_iter();
         let mut problems: Vec<String> =

@@ -1,4 +1,4 @@
-//! Sign-ons: what the session asks, put to [`posthouse_auth`].
+//! Runs the session's SASL exchanges with [`posthouse_auth`].
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::{
     session::{SignOn, User},
 };
 
-/// What the client is told.
+/// Returns the SMTP reply for an authentication failure.
 fn reply(reason: &Reason) -> Reply {
     match reason {
         reason if reason.is_temporary() => Reply::SignOnUnavailable,
@@ -67,7 +67,7 @@ impl Connection {
 }
 
 impl Context {
-    /// What SMTP has to know of somebody who has signed on.
+    /// Builds the session's view of an authenticated account.
     pub(super) fn user(&self, account: &Account, acting: Option<AccountId>) -> User {
         let largest = self.directory.own_mail_limits(account.id).message_bytes;
         let own = |domain: &Arc<Domain>| domain.id == account.domain;

@@ -1,15 +1,16 @@
-//! A connection in clear or under TLS.
+//! A plaintext or TLS stream.
 
 use std::{io, net::IpAddr};
 
 use posthouse_auth::{ServerTls, TlsFacts};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
-/// Accepts TLS on `stream`; what was negotiated in words, such as `TLS1.3 TLS13_AES_256_GCM_SHA384`, and for sign-ons.
+/// Performs the server's TLS handshake. Returns the stream, a description such as
+/// `TLS1.3 TLS13_AES_256_GCM_SHA384`, and the TLS details that authentication needs.
 pub(super) async fn accept_tls(
     stream: Box<dyn Stream>,
     tls: &ServerTls,
@@ -20,7 +21,7 @@ pub(super) async fn accept_tls(
     Ok((Box::new(stream), words, facts))
 }
 
-/// Version and cipher suite of a TLS connection.
+/// Returns the protocol version and cipher suite of a TLS connection.
 pub(crate) fn describe(connection: &rustls::CommonState) -> String {
     let version = match connection.protocol_version() {
         Some(rustls::ProtocolVersion::TLSv1_3) => "TLS1.3",

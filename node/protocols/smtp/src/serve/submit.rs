@@ -1,4 +1,5 @@
-//! Mail that users hand in by other protocols. It takes the way of submission, and may be held for all its recipients alike.
+//! Submission through protocols other than SMTP. Messages undergo the same checks as SMTP
+//! submissions, and can be held for all their recipients alike.
 
 use futures_util::future::BoxFuture;
 use posthouse_auth::{Origin, Service};
@@ -22,26 +23,27 @@ use crate::{
     session::{Answer, Mode, NotTaken, Recipient, Transaction, User},
 };
 
-/// A message that is held for more milliseconds than this is dated when it goes.
+/// A message that is held for longer than this many milliseconds gets its release time as its Date.
 const DATED_ANEW: u64 = 60_000;
 
-/// What a message that is handed in has besides, and what came of it.
+/// The extra input and the result of a submission that does not use SMTP.
 pub(super) struct Handed {
     holding: Holding,
-    /// This mailbox needs no copy among its sent mail.
+    /// The mailbox that already has the message in its Sent folder and needs no copy.
     pub(super) filed_in: Option<MailboxId>,
-    /// The time that the message tells, if that is not the present.
+    /// The time to write into the message, if it is not the current time.
     pub(super) dated: Option<Timestamp>,
     taken: Option<Submission>,
 }
 
 impl Handed {
-    /// Whether it is this delivery that went, and not an earlier one of the same message or one that waits.
+    /// Returns whether this delivery was released immediately, as opposed to being held or being a
+    /// duplicate of an earlier submission.
     pub(super) fn has_gone(&self, delivery: DeliveryId) -> bool {
         self.holding.until.is_none() && self.taken.as_ref().is_some_and(|one| one.id == delivery)
     }
 
-    /// For the history.
+    /// Returns the tracking detail for a held message.
     pub(super) fn word(&self) -> Option<String> {
         self.holding.until.map(|until| format!("its sender has it held until {}", date_time(until)))
     }
@@ -68,7 +70,8 @@ impl Context {
             let why = "a rule of your administrator does not let you send mail from this network";
             return Err(Unsent::Forbidden(why.to_owned()));
         }
-        // it would be cancelled at its time, after the user was told that it goes
+        // The message would otherwise be cancelled at its release time, after the user was told
+        // that it will be sent.
         if holding.until.is_some() && is_locked(&self.directory, account.id) {
             return Err(unsent(&Reply::SendingLocked.into()));
         }
@@ -115,7 +118,8 @@ impl Context {
         Ok(MailFrom { path: Some(path), parameters })
     }
 
-    /// All of them or none: the writer is there to correct an address.
+    /// Resolves all recipients. A single invalid recipient fails the submission, because the user
+    /// is present to correct it.
     async fn rcpt_to(
         &self,
         (peer, user): (&Peer, &User),
@@ -150,7 +154,7 @@ impl Context {
         if refused.is_empty() { Ok(taken) } else { Err(Unsent::Recipients(refused)) }
     }
 
-    /// Gives it to the store of its owner, with everybody as a recipient of the spool.
+    /// Stores the submission in its owner's store, with all destinations as spool recipients.
     pub(super) async fn hold(
         &self,
         (stores, handed): (&Stores, &mut Handed),
@@ -178,7 +182,7 @@ impl Context {
     }
 }
 
-/// Parameters as they would stand in a command.
+/// Formats the parameters as they would appear in an SMTP command.
 fn words(address: &EnvelopeAddress) -> Result<String, Unsent> {
     let word = |(name, value): &(String, Option<String>)| {
         if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
@@ -189,7 +193,8 @@ fn words(address: &EnvelopeAddress) -> Result<String, Unsent> {
     address.parameters.iter().map(word).collect()
 }
 
-/// The message as if it had come by SMTP, and with another date unless it is signed.
+/// Normalises a message as if it had been received over SMTP. The Date field is replaced if
+/// `date_override` is set and the message is not signed.
 fn as_data(message: &[u8], largest: u64, dated: Option<Timestamp>) -> Result<Vec<u8>, Flaw> {
     let mut reader = ChunkReader::new(largest);
     reader.expect(message.len() as u64);

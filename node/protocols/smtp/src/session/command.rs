@@ -1,4 +1,4 @@
-//! Which command may follow which (RFC 5321 §4.1.4), and what it does.
+//! Command handling and command sequencing (RFC 5321 §4.1.4).
 
 use super::{Action, MAX_COMMANDS, Recipient, Session, State, Transaction};
 use crate::codec::{
@@ -81,7 +81,8 @@ impl Session {
         lines
     }
 
-    /// Only servers ask for it, and only before or after their own mail (RFC 1985 §5.3).
+    /// Handles ETRN, which is allowed only on the MX listener and outside a transaction
+    /// (RFC 1985 §5.3).
     fn etrn(&mut self, domain: String) -> Option<Action> {
         let reply = match self.state {
             _ if self.settings.mode.is_submission() => Reply::NotImplemented,
@@ -100,7 +101,8 @@ impl Session {
         let reply = match () {
             () if settings.tls || !matches!(self.state, State::Idle) => Reply::BadSequence,
             () if !settings.tls_available => Reply::TlsUnavailable,
-            // whoever injects plaintext in front of the handshake gets nowhere: RFC 3207 §6
+            // Plaintext that is pipelined before the handshake could be an injection attack
+            // (RFC 3207 §6).
             () if !self.buffer.is_empty() => {
                 self.close(Reply::PipelinedTls);
                 return None;
@@ -141,8 +143,9 @@ impl Session {
         None
     }
 
-    /// Gives an address its domain, if it has none: that of the user, or of the house if the client is a device in it. A stranger's `root`
-    /// is root of the host that it calls itself, or of its address. False if the domain is anybody's guess.
+    /// Adds a domain to an unqualified address: the user's domain, or the default domain for a
+    /// client on a private network. An external sender such as `root` is qualified with the
+    /// client's HELO name or IP address. Returns `false` if no domain can be determined.
     fn complete(&self, path: &mut Path, sender: bool) -> bool {
         if !path.bare {
             return true;
@@ -214,7 +217,8 @@ impl Session {
         None
     }
 
-    /// There is no transaction, or chunks of it have come already: then it is lost.
+    /// Rejects a RCPT command outside a transaction or after BDAT. In the latter case the
+    /// transaction is aborted.
     fn out_of_order(&mut self) -> Option<Action> {
         self.refuse(Reply::BadSequence);
         None
@@ -264,7 +268,7 @@ impl Session {
                 (transaction, ChunkReader::new(limit))
             }
             State::Mail(transaction) => {
-                // RFC 3030 §2: the octets come all the same
+                // The client sends the chunk's octets regardless (RFC 3030 §2).
                 drop(transaction);
                 return self.skip(chunk, Reply::NoRecipients);
             }
@@ -277,7 +281,8 @@ impl Session {
         self.state = State::Chunk(transaction, reader, chunk.last);
     }
 
-    /// Refuses a chunk; its octets are skipped, unless there are more of them than a message may have.
+    /// Rejects a chunk and discards its octets. If the chunk exceeds the message size limit, the
+    /// connection is closed instead.
     fn skip(&mut self, chunk: Chunk, reply: Reply) {
         if chunk.size > self.settings.limits.message {
             return self.close(Reply::TooLarge);

@@ -1,16 +1,16 @@
-//! From bytes to commands, messages and SASL lines.
+//! Parses client input into commands, message data and SASL lines.
 
 use super::{Action, MAX_SASL_LINE, Session, State, Transaction};
 use crate::codec::{ChunkReader, Command, DataReader, LineError, MAX_MAIL_LINE, Refused, Reply};
 
 impl Session {
-    /// Takes bytes from the client. Read no more than some tens of KiB between calls of [`Session::advance`], so that a
-    /// client that sends without waiting fills no memory.
+    /// Buffers input from the client. The caller must read at most a few tens of KiB between calls
+    /// of [`Session::advance`], so that a pipelining client cannot exhaust memory.
     pub fn receive(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// Bytes that the session holds for the client.
+    /// Returns the number of bytes of client input that the session holds in memory.
     pub fn held(&self) -> usize {
         let message = match &self.state {
             State::Data(_, reader) => reader.held(),
@@ -20,7 +20,7 @@ impl Session {
         message + self.buffer.len()
     }
 
-    /// Gives up the message that is being received: no memory for it.
+    /// Discards the message that is being received, for lack of memory.
     pub fn drop_message(&mut self) {
         match &mut self.state {
             State::Data(_, reader) => reader.drop_content(),
@@ -29,7 +29,7 @@ impl Session {
         }
     }
 
-    /// The next thing to do; `None` until more bytes come.
+    /// Returns the next action, or `None` if more input is needed.
     pub fn advance(&mut self) -> Option<Action> {
         loop {
             let action = match std::mem::take(&mut self.state) {
@@ -81,7 +81,8 @@ impl Session {
         }
     }
 
-    /// `None`: more bytes are needed. `Some(None)`: the line was refused and the connection ends.
+    /// Reads a line. Returns `None` if more input is needed, and `Some(None)` if the line was
+    /// rejected and the connection is closing.
     #[allow(clippy::option_option)]
     fn line(&mut self, max: usize) -> Option<Option<Vec<u8>>> {
         match self.lines.next(&mut self.buffer, max) {
@@ -101,7 +102,7 @@ impl Session {
         match Command::parse(line) {
             Ok(command) => self.on_command(command),
             Err(Refused { reply, word }) => {
-                // after a BDAT that cannot be read nobody knows where the next command starts
+                // After a malformed BDAT, the start of the next command is unknown.
                 let verb = line.trim_ascii_start().get(..4);
                 if verb.is_some_and(|verb| verb.eq_ignore_ascii_case(b"BDAT")) {
                     self.close(reply);

@@ -1,4 +1,4 @@
-//! AUTH (RFC 4954).
+//! The AUTH command (RFC 4954).
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 
@@ -6,7 +6,8 @@ use super::{Action, Answer, MAX_SIGN_ON_FAILURES, Session, SignOn, State, User};
 use crate::codec::{Auth, Reply, decode_sasl};
 
 impl Session {
-    /// Whether it is offered. -PLUS may be used where it is not shown beside its plain form: see `posthouse_auth`.
+    /// Returns whether a mechanism is available. A -PLUS variant may be used even if only its base
+    /// mechanism is advertised; see `posthouse_auth`.
     fn knows(&self, mechanism: &str) -> bool {
         let shown = |name: &str| self.settings.mechanisms.contains(&name);
         shown(mechanism) || mechanism.strip_suffix("-PLUS").is_some_and(shown)
@@ -81,7 +82,8 @@ impl Session {
         }
     }
 
-    /// Gives the answer to the action that [`Session::advance`] returned last. An answer that does not fit is ignored.
+    /// Supplies the result of the action that [`Session::advance`] returned last. A result that
+    /// does not match the action is ignored.
     pub fn answer(&mut self, answer: Answer) {
         match (std::mem::take(&mut self.state), answer) {
             (State::SigningOn, Answer::SignOn(step)) => self.signing_on(step),

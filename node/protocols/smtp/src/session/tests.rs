@@ -22,7 +22,8 @@ fn anna(largest: Option<u64>) -> User {
     User { account: ANNA, acting: None, name: "anna".into(), largest, home: "example.test".into() }
 }
 
-/// Answers like a directory that knows anna, ben and eve at example.test and lets anna send as herself.
+/// Performs an action like a directory that has anna, ben and eve at example.test and lets anna
+/// send as herself.
 fn answer(session: &mut Session, action: Action, messages: &mut Vec<Transaction>) {
     let answer = match action {
         Action::SignOn(auth) if auth.initial.as_deref() == Some(b"\0anna\0good") => {
@@ -116,7 +117,7 @@ fn command_order_rfc5321_section_4_1_4() {
         (&[EHLO, FROM, FROM], 503),
         (&[EHLO, FROM, "DATA"], 503),
         (&[EHLO, FROM, TO, "DATA"], 354),
-        (&[EHLO, FROM, TO, EHLO, "DATA"], 503), // EHLO resets
+        (&[EHLO, FROM, TO, EHLO, "DATA"], 503), // EHLO resets the transaction.
         (&[EHLO, FROM, TO, "RSET", "DATA"], 503),
         (&[EHLO, FROM, TO, "BDAT 2", "", "DATA"], 503),
         (&[EHLO, FROM, TO, "BDAT 2", "", "BDAT 0 LAST"], 250),
@@ -138,7 +139,7 @@ fn command_order_rfc5321_section_4_1_4() {
         (&[EHLO, FROM, "ETRN example.test"], 503),
         (&["HELP"], 214),
         (&["RSET", "QUIT"], 221),
-        (&[EHLO, "AUTH PLAIN AGFubmEAZ29vZA=="], 502), // nobody signs on at port 25
+        (&[EHLO, "AUTH PLAIN AGFubmEAZ29vZA=="], 502), // AUTH is not available on port 25.
         (&[EHLO, "MAIL FROM:<a@x.test> SIZE=1001"], 552),
         (&[EHLO, FROM, "RCPT TO:<nobody@example.test>"], 550),
         (&[EHLO, FROM, "RCPT TO:<a@elsewhere.test>"], 550),
@@ -169,7 +170,7 @@ fn submission_order() {
         (Mode::SubmissionTls, &[EHLO, "AUTH NTLM"], 504),
         (Mode::SubmissionTls, &[EHLO, "STARTTLS"], 503),
         (Mode::Submission, &[EHLO, FROM], 530),
-        (Mode::Submission, &[EHLO, good], 530), // no password without TLS
+        (Mode::Submission, &[EHLO, good], 530), // Passwords require TLS.
     ] {
         assert_eq!(last_code(&run(mode, &lines(commands), 4096)), code, "{mode:?} {commands:?}");
     }
@@ -231,7 +232,7 @@ fn starttls_forgets_what_was_said_before() {
     let mut session = Session::new(settings(Mode::Transfer));
     session.receive(b"EHLO before.test\r\nSTARTTLS\r\n");
     assert_eq!(session.advance(), Some(Action::StartTls));
-    session.receive(b"NOOP\r\n"); // read in the meantime: must be dropped
+    session.receive(b"NOOP\r\n"); // Input that was read before the handshake must be discarded.
     session.tls_started(Vec::new());
     session.take_output();
     session.receive(b"MAIL FROM:<a@x.test>\r\n");
@@ -299,7 +300,8 @@ fn a_smuggled_message_is_text_of_the_one_that_carries_it() {
     }
 }
 
-/// One message from one sender, and nobody who gets it from here can find a second one in it.
+/// Asserts that one message from one sender was accepted, and that no downstream server can find a
+/// second message in it.
 fn only_one(run: &Run, smuggled: &str, end: &str) {
     let [only] = run.messages.as_slice() else { panic!("{end:?}: {}", run.output) };
     assert_eq!(only.sender().unwrap().to_string(), "a@x.test", "{end:?}");
@@ -314,7 +316,8 @@ fn only_one(run: &Run, smuggled: &str, end: &str) {
     }
 }
 
-/// A scanner of the house: no domain, no brackets, a name with spaces, and line feeds alone.
+/// A document scanner on the local network sends unqualified addresses without brackets, a HELO
+/// name with spaces, and bare LFs.
 #[test]
 fn a_scanner_is_understood() {
     let scan = "Subject: Scan\n\nOne page.\n.\nEnd\n";

@@ -1,4 +1,4 @@
-//! The end of a message.
+//! Handles the end of message data.
 
 use posthouse_mime::Header;
 
@@ -19,7 +19,7 @@ impl From<Flaw> for Reply {
 }
 
 impl Session {
-    /// The message is complete: checks that need nobody's help, then responsibility is handed over.
+    /// Runs the checks that need no I/O on a complete message, and then requests its acceptance.
     pub(super) fn on_message(
         &mut self,
         mut transaction: Box<Transaction>,

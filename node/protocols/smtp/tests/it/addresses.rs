@@ -1,4 +1,4 @@
-//! Addresses with more after a sign, those of roles, and sending as a group.
+//! Tests for subaddresses, role addresses and sending as a group.
 
 use posthouse_directory::{AccountId, Actor, Change, Kind, SendAs, Writers};
 

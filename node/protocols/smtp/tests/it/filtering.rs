@@ -1,4 +1,4 @@
-//! What administrators and users decide about mail, what is attached to it, and what scanners and lists say.
+//! Tests for allow and block lists, mail rules, attachment policy, virus scanners and DNSBLs.
 
 use std::{
     process::{Child, Command, Stdio},
@@ -25,7 +25,7 @@ use crate::support::{NextHop, Site, next_hop::POLITE};
 
 const TO: &[&str] = &["anna@example.test"];
 
-/// As a server that is trusted passes it on: the hop before counts.
+/// Returns a message as a trusted relay forwards it, so that the previous hop counts as the client.
 fn mail(more: &str) -> String {
     format!(
         "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\nFrom: a@good.test\r\n\
@@ -46,7 +46,7 @@ async fn send(site: &Site, to: &[&str], message: &str) -> String {
     site.transfer().await.mail("a@good.test", to, message).await
 }
 
-/// What is said about a recipient.
+/// Returns the reply to RCPT for `to`.
 async fn ask(site: &Site, to: &str) -> String {
     let mut client = site.transfer().await;
     client.expect("EHLO x.test", 250).await;
@@ -215,7 +215,7 @@ async fn who_may_send_to_outside_and_how_much() {
     assert!(arrived.ends_with("scan\r\n") && !arrived.contains("X-Posthouse"), "{arrived}");
 
     site.set(key::OUTSIDE_HOURLY, "3").await;
-    // all within one hour of the clock
+    // The clock is advanced to the next full hour, so that all messages fall into one window.
     site.pass(Duration::from_secs(3600 - site.learning().env.clock.now().seconds() % 3600));
     let mut client = site.signed_on("ben").await;
     for (to, code) in [
@@ -232,7 +232,7 @@ async fn who_may_send_to_outside_and_how_much() {
     assert!(told.iter().any(|text| text.contains("may be stolen")), "{told:?}");
     assert!(site.wait_for_inbox("ben", 1).await[0].contains("may be stolen"));
 
-    // what his rules pass on is counted by itself, and beyond the limit stays with him
+    // Sieve redirects have their own counter, and messages over the limit stay in the mailbox.
     let ben = posthouse_directory::AccountId(site.mailbox("ben").0);
     let script = |to| Stored {
         name: "x".into(),
@@ -250,13 +250,13 @@ async fn who_may_send_to_outside_and_how_much() {
     assert!(kept.iter().any(|text| text.ends_with("scan\r\n")), "{kept:?}");
     site.change(script("e").remove(ben.0)).await;
 
-    // trying again does not lock
+    // Retries of the same message do not lock the account.
     for _ in 0..6 {
         let again = "Subject: y\r\n\r\nx\r\n";
         let reply = client.mail_again("ben@example.test", &["d@far.test"], again).await;
         assert!(reply.starts_with("451"), "{reply}");
     }
-    // three were taken and three refused: the ninth locks
+    // Three recipients were accepted and three rejected, so the ninth locks the account.
     for (to, body, code) in [
         ("d@far.test", 1, "451"),
         ("d@far.test", 2, "451"),
@@ -313,7 +313,7 @@ async fn whoever_asks_where_a_message_is_gets_an_answer() {
     site.signed_on("ben").await.expect("MAIL FROM:<anna@example.test>", 553).await;
     site.wait_for_event("ben", |one| one.cause == "rights").await;
 
-    // what people have decided for themselves
+    // Users' own block lists and Sieve scripts are tracked as well.
     let ben = site.mailbox("ben").0;
     let list = SenderList { allow: vec![], block: vec!["192.0.2.0/24".into()] };
     site.change(set_sender_list(ben, &list)).await;
@@ -427,7 +427,7 @@ async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_net
     assert!(send(&site, TO, &mail("Subject: 333\r\n\r\nx\r\n")).await.starts_with("550"));
 }
 
-/// ClamAV's daemon with one signature of our own. It is killed when it is dropped.
+/// A ClamAV daemon with one test signature. It is killed on drop.
 struct Clamd(Child);
 
 impl Clamd {
@@ -488,7 +488,7 @@ async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothin
     );
     let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &ill).await;
     assert!(reply.contains("Own.Test"), "{reply}");
-    // from a device, and by a gateway that does not say where it had it from
+    // The mail comes first from a device, and then from a gateway that adds no Received field.
     for (trusted, to_program) in [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 attachments")] {
         site.set(key::SMTP_TRUSTED_NETWORKS, trusted).await;
         let reply = send(&site, TO, &ill).await;
@@ -507,7 +507,8 @@ async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothin
     assert_eq!(site.context.filter_problems(), [""; 0]);
 }
 
-/// Answers each connection when so much has come; gives where it is, and what it was told.
+/// Starts a server that sends `answer` once a request ends with `end`. Returns its address and a
+/// channel of the received requests.
 async fn program(
     end: &'static [u8],
     answer: &'static str,

@@ -1,4 +1,4 @@
-//! Members answer as a shared mailbox, and deputies write for a colleague.
+//! Tests for sending as a shared mailbox and as a delegate.
 
 use posthouse_directory::{AccountId, Actor, Change, Deputy, State};
 use posthouse_store::Deed;

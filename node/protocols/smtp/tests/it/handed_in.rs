@@ -1,4 +1,5 @@
-//! Mail that users hand in by other protocols: checked as submission is, and held for everybody alike.
+//! Tests for submission through other protocols, which is checked like SMTP submission and can be
+//! held for all recipients.
 
 use std::{sync::Arc, time::Duration};
 
@@ -59,7 +60,7 @@ async fn a_message_waits_for_colleagues_and_strangers_alike_and_is_dated_when_it
     assert_eq!(held.status, UndoStatus::Pending);
     assert!(matches!(cancel(&site.stores, &undone).await, Response::Submissions(_)));
 
-    // the sender has been through the spool when this one is there
+    // Once this message has arrived, the queue runner has scanned the spool.
     site.stores.request_in(GroupId(1), Request::SpoolRetry { id: None }).await.unwrap();
     site.context.submit(letter(&site, 3, &["anna@example.test"], None)).await.unwrap();
     let own = site.wait_for_inbox("anna", 1).await;
@@ -76,7 +77,7 @@ async fn a_message_waits_for_colleagues_and_strangers_alike_and_is_dated_when_it
     }
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(cancel(&site.stores, &held).await, Response::Refused(Refusal::Changed));
-    // no report of a delay, and nothing of the one that was called back
+    // No delay DSN is sent, and the cancelled message is not delivered.
     let counts = [site.inbox("anna").await.len(), site.inbox("ben").await.len()];
     assert_eq!((counts, hop.wait(1).await.len()), ([1, 1], 1));
 
@@ -97,7 +98,7 @@ async fn it_is_checked_as_that_of_a_mail_program() {
     let as_ben = TEXT.replace("From: anna", "From: ben");
     let from_ben = Letter { message: as_ben.into(), ..good.clone() };
     assert!(matches!(refused(from_ben.clone()).await, Unsent::From(_)));
-    // attack A8
+    // These cases cover attack A8.
     for bad in
         ["ben@example.test", "anna@example.test>\r\nRCPT TO:<x@y.test", "anna\0@example.test"]
     {
@@ -134,7 +135,7 @@ async fn it_is_checked_as_that_of_a_mail_program() {
     }
     let got = site.wait_for_inbox("ben", 2).await;
     assert!(got[0].contains("\r\nSender: <anna@example.test>\r\n"), "{got:?}");
-    // what makes it one that is signed
+    // This Received field makes the message eligible for DKIM signing.
     assert!(got[0].contains("(Posthouse) with ESMTPA"), "{got:?}");
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(site.folder("ben", "Sent").await.len(), 1);
@@ -182,7 +183,7 @@ async fn it_goes_once_though_the_node_that_took_it_is_lost() {
     assert_eq!(hop.wait(1).await.len(), 1);
     stop.cancel();
 
-    // found from a store that the mailbox has come to since
+    // The submissions are still found after the mailbox has moved to another store.
     cluster.add_store(GroupId(2), &[3]).await;
     cluster.places.mailboxes.lock().insert(held.owner, GroupId(2));
     let found = cluster.stores(3).submissions(held.owner, None, false).await.unwrap();

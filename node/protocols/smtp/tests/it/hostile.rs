@@ -1,4 +1,4 @@
-//! Messages that are made to cost much, or to seem what they are not.
+//! Tests with messages that are crafted to exhaust resources or to spoof a sender.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use posthouse_directory::key;
 use crate::support::Site;
 
 const TO: &[&str] = &["anna@example.test"];
-/// Far more than any of them may take, on a busy machine too.
+/// A time limit far above what any of these messages should need, even on a busy machine.
 const LONG: Duration = Duration::from_secs(20);
 
 fn mail(from: &str, more: &str) -> String {

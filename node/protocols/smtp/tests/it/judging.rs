@@ -1,4 +1,4 @@
-//! Mail from outside is judged before it is accepted.
+//! Tests for the filtering of inbound mail before acceptance.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::support::{NextHop, Site, next_hop::POLITE};
 
 const TO: &[&str] = &["anna@example.test"];
 
-/// As a server that is trusted passes it on: the hop before counts.
+/// Returns a message as a trusted relay forwards it, so that the previous hop counts as the client.
 fn mail(from: &str, more: &str) -> String {
     format!(
         "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\nFrom: {from}\r\n\
@@ -67,7 +67,7 @@ async fn who_a_message_is_from_decides_where_it_goes() {
     ] {
         assert!(first.contains(says), "{first}");
     }
-    // postmaster can be written to by everybody
+    // Postmaster accepts mail from every sender.
     let mut client = site.transfer().await;
     let reply =
         client.mail("a@good.test", &["postmaster@example.test"], &mail("a@bank.test", "")).await;
@@ -122,7 +122,7 @@ async fn a_forged_colleague_is_refused_newsletters_and_lists_arrive_and_spam_is_
     let signed = |text: String| {
         Signer::new("shop.test", &keys).unwrap().sign(text.as_bytes()).unwrap() + &text
     };
-    // a service sends it for the shop, counts clicks, and hides a line for the list of messages
+    // A mailing service sends the shop's newsletter, with click tracking and hidden preview text.
     let newsletter = "Subject: Our winter\r\nReply-To: help@shop.test\r\nList-Unsubscribe: <https://good.test/u/1>\r\nPrecedence: bulk\r\n\
         MIME-Version: 1.0\r\nContent-Type: text/html\r\n\r\n<div style=\"display:none\">Boots and coats, half the price</div>\r\n\
         <img src=\"https://good.test/i.png\"><p>Our new coats have come. <a href=\"https://good.test/c/1\">See them all</a></p>";
@@ -130,7 +130,7 @@ async fn a_forged_colleague_is_refused_newsletters_and_lists_arrive_and_spam_is_
     for text in [
         signed(mail("Shop <news@shop.test>", newsletter)),
         signed(mail("Pat <pat@shop.test>", posting)),
-        // the list has changed it, and the domain of its author has no policy
+        // The mailing list has modified this message, and the author's domain has no DMARC policy.
         mail("Kim <kim@nothing.test>", &posting.replace("Re:", "[users]")),
     ] {
         assert!(send("bounces@good.test", &text).await.starts_with("250"));
@@ -159,7 +159,7 @@ async fn what_people_move_and_administrators_correct_changes_what_comes_next_and
  {
     let site = site().await;
     let domain = site.directory.domains()[0].id;
-    // enough for words to count, and none of those below
+    // These samples activate the Bayes filter and share no tokens with the messages below.
     let old = (0..LEAST_GOOD + LEAST_SPAM)
         .map(|n| lesson(domain, format!("\r\nold{n}").as_bytes(), n < LEAST_SPAM));
     for some in old.collect::<Vec<_>>().chunks(Lesson::MAX) {
@@ -207,7 +207,8 @@ async fn what_people_move_and_administrators_correct_changes_what_comes_next_and
     let odds = words::judge(&table, &words::words(offer("new").as_bytes(), &salt(domain)));
     assert!(odds > Some(0.99), "{odds:?}");
 
-    // "this was wrong": of what is in Junk, of what was missed, and of what was refused
+    // An administrator reclassifies a false positive in Junk, a false negative and a rejected
+    // message.
     let done = correct("22", false).await;
     assert_eq!(
         (done.problem.as_str(), done.author.as_str(), done.domains),
@@ -263,7 +264,7 @@ async fn a_report_on_what_was_passed_on_finds_back_and_reports_of_servers_are_sh
     let now = site.learning().env.clock.now().seconds();
     for (kind, name, text, code) in [
         ("application/xml", "a.xml", DMARC.replace("2000", &now.to_string()), "250"),
-        // one from the future does not make the others old
+        // A report dated in the future does not expire the others.
         ("application/tlsrpt+json", "a.json", TLS.replace("2026-", "2999-"), "250"),
         ("text/plain", "a.txt", "hello".to_owned(), "550"),
     ] {

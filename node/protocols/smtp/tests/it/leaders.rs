@@ -1,4 +1,4 @@
-//! Sending while the leadership of the spool moves between nodes.
+//! Tests for delivery while the leadership of the spool moves between nodes.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -15,7 +15,8 @@ use crate::cluster::Cluster;
 use crate::support;
 use crate::support::{NextHop, PATIENCE, Script, Site, next_hop::POLITE, spool_for};
 
-/// Three nodes that share a store, each with a sender. Directory and DNS are those of a site beside them.
+/// Three nodes that share a store, each with a queue runner. A separate test server provides the
+/// directory and DNS.
 struct World {
     site: Site,
     cluster: Cluster,
@@ -64,7 +65,8 @@ async fn what_a_next_hop_thinks_about_is_not_sent_again_by_the_next_leader() {
     spool_for(world.cluster.stores(1), "first@partner.test".into()).await;
     hop.wait(1).await;
     world.cluster.store(1, 1).group().transfer(NodeId(2)).await.unwrap();
-    // the next leader goes through the spool in order: once it has sent this one, it has passed the first
+    // The new leader scans the spool in order, so it has passed the first message once it has sent
+    // this one.
     spool_for(world.cluster.stores(2), "second@partner.test".into()).await;
     hop.wait(2).await;
     hop.thinks.store(false, Ordering::SeqCst);

@@ -1,4 +1,5 @@
-//! Mail for those who left: at RCPT, from the spool, through groups and aliases, and out of the house.
+//! Tests for mail to leavers: at RCPT, from the spool, through groups and aliases, and forwarded
+//! externally.
 
 use std::time::Duration;
 
@@ -52,7 +53,7 @@ async fn the_policy_decides_at_rcpt_for_strangers_and_users() {
     change(&site.directory, LeaverMail::set(id(&site, "eve"), Some(&forward("ben", true)))).await;
     stranger.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
     assert_eq!((site.inbox("eve").await.len(), site.inbox("ben").await.len()), (2, 1));
-    // one who left does not keep mail from the group
+    // A leaver does not block mail to the group.
     leaves(&site, "ben").await;
     stranger.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
     assert_eq!((site.inbox("anna").await.len(), site.inbox("ben").await.len()), (1, 1));
@@ -73,7 +74,7 @@ async fn a_forward_leaves_the_house_only_where_the_domain_allows_it_and_only_to_
     hop.wait(1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(site.inbox("eve").await.len(), 1);
-    // the sender stays who it was, and nobody else can be reached this way
+    // The envelope sender is unchanged, and the forward cannot be used to reach other addresses.
     let commands = hop.commands();
     assert!(commands.iter().any(|c| c.starts_with("MAIL FROM:<bob@sender.test>")), "{commands:?}");
     assert!(
@@ -93,7 +94,7 @@ async fn a_forward_leaves_the_house_only_where_the_domain_allows_it_and_only_to_
         assert!(reply.starts_with('5'), "{to}: {reply}");
     }
     client.expect("RSET", 250).await;
-    // hers, with more after the sign
+    // A subaddress of the leaver is forwarded to the same target.
     let own = "eve+someone=partner.test@example.test";
     client.mail_again("bob@sender.test", &[own], MESSAGE).await;
     hop.wait(2).await;
@@ -117,12 +118,12 @@ async fn mail_that_comes_back_and_back_is_not_sent_out_again() {
     }
     let reply = client.mail_again("bob@sender.test", &["eve@example.test"], &message).await;
     assert_eq!(reply, "554 5.4.6 mail loop\r\n");
-    // who stays gets it, however often it was here
+    // Local delivery succeeds however often the message has passed through this server.
     let reply = client.mail_again("bob@sender.test", &["anna@example.test"], &message).await;
     assert!(reply.starts_with("250"), "{reply}");
 }
 
-/// A message for `full` and anna; that for `full` waits.
+/// Sends a message to anna and the team. The copy for `full` stays in the spool.
 async fn waits(site: &Site) -> Vec<SpoolEntry> {
     let mut client = site.transfer().await;
     let to = ["anna@example.test", "full@example.test"];

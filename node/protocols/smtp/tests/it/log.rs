@@ -1,4 +1,4 @@
-//! What the log says of a message on its way.
+//! Tests for the log entries of a message in transit.
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +14,7 @@ use tracing::{
 
 use crate::support::{NextHop, Site, next_hop::POLITE};
 
-/// Fields of a line by name; its text is `message`.
+/// The fields of a log entry by name. The text is in the field `message`.
 #[derive(Default)]
 struct Line(BTreeMap<&'static str, String>);
 
@@ -24,7 +24,7 @@ impl Visit for Line {
     }
 }
 
-/// Lines of the category `mail`.
+/// Collects the log entries with the target `mail`.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<Line>>>);
 

@@ -1,4 +1,4 @@
-//! Users who have mail of their own domain only, or a smaller largest message than all.
+//! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
     Account, AccountId, Actor, Change, Domain, DomainId, Kind, MailLimits, User, fresh_id,
@@ -32,7 +32,7 @@ async fn alias(site: &Site, name: &str, targets: &[&str]) {
     change(site, Change::PutAccount(Box::new(account))).await;
 }
 
-/// The answers to MAIL and RCPT.
+/// Sends MAIL and RCPT, and returns the reply to RCPT.
 async fn may(client: &mut Client, from: &str, to: &str) -> String {
     client.expect(&format!("MAIL FROM:<{from}>"), 250).await;
     let reply = client.command(&format!("RCPT TO:<{to}>")).await;
@@ -43,7 +43,7 @@ async fn may(client: &mut Client, from: &str, to: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mail_of_the_own_domain_only_is_neither_sent_out_nor_taken_from_outside() {
     let site = Site::new().await;
-    // another domain of ours is outside, too
+    // Another local domain also counts as external.
     let branch = DomainId(fresh_id());
     let domain = Domain {
         id: branch,
@@ -85,14 +85,14 @@ async fn mail_of_the_own_domain_only_is_neither_sent_out_nor_taken_from_outside(
         assert_eq!(may(&mut user, ben, to).await, reply, "{to}");
     }
     assert_eq!(may(&mut stranger, bob, ben).await, NOT_FROM_OUTSIDE);
-    // whoever says that he is a colleague, but has not signed on
+    // A client that claims a local sender address without authenticating is external.
     assert_eq!(may(&mut stranger, anna, ben).await, NOT_FROM_OUTSIDE);
     let mut zoe = Client::connect_tls(site.submissions).await;
     zoe.expect("EHLO zoe.test", 250).await;
     zoe.sign_on("zoe@branch.test", support::PASSWORD).await;
     assert_eq!(may(&mut zoe, "zoe@branch.test", ben).await, NOT_FROM_OUTSIDE);
 
-    // the members of a group, and those of groups within it
+    // A restriction on a group applies to its members, including those of nested groups.
     change(&site, MailLimits::default().set(id(&site, "ben"))).await;
     assert!(may(&mut stranger, bob, ben).await.starts_with("250"));
     change(&site, INSIDE.set(id(&site, "team"))).await;
@@ -111,7 +111,8 @@ async fn others_behind_an_address_get_the_mail_and_reports_get_through() {
     change(&site, INSIDE.set(id(&site, "ben"))).await;
     let mut stranger = site.transfer().await;
     stranger.expect("EHLO sender.test", 250).await;
-    // a report of success would be made by the spool, which knows no limits
+    // A success DSN would route the message through the queue, which does not apply the
+    // restrictions.
     for from in ["", "bob@sender.test"] {
         stranger.expect(&format!("MAIL FROM:<{from}>"), 250).await;
         stranger.expect("RCPT TO:<pair@example.test> NOTIFY=SUCCESS", 250).await;
@@ -129,7 +130,7 @@ async fn others_behind_an_address_get_the_mail_and_reports_get_through() {
     assert!(reply.starts_with("250"), "{reply}");
     assert_eq!(site.inbox("ben").await.len(), 1);
 
-    // a colleague gets it, but no copy leaves the house
+    // The local recipient gets the message, but no copy is forwarded externally.
     alias(&site, "anna", &["anna", "anna@partner.test"]).await;
     stranger.mail_again("bob@sender.test", &["anna@example.test"], MESSAGE).await;
     hop.wait(1).await;

@@ -1,4 +1,5 @@
-//! Invitations that come by mail: whose calendar takes them, what rooms say, and what the history tells of it.
+//! Tests for iMIP: which invitations update a calendar, how rooms reply, and what message tracking
+//! records.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -18,7 +19,7 @@ fn id(site: &Site, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
 }
 
-/// An account like Ben's.
+/// Creates an account that is a copy of Ben's.
 async fn add(site: &Site, name: &str, kind: Option<Kind>) -> AccountId {
     let mut account = (*site.directory.login("ben").unwrap()).clone();
     (account.id, account.name) = (AccountId(fresh_id()), name.into());
@@ -30,9 +31,9 @@ async fn add(site: &Site, name: &str, kind: Option<Kind>) -> AccountId {
     id
 }
 
-/// The line of a morning so many days from now.
+/// Returns a DTSTART line for the morning `days` days from now.
 fn day(days: i64) -> String {
-    // the same throughout, also if midnight comes
+    // The date is fixed for the whole run, even if it crosses midnight.
     static TODAY: LazyLock<time::Date> = LazyLock::new(|| time::OffsetDateTime::now_utc().date());
     let day = *TODAY + time::Duration::days(days);
     format!("DTSTART:{}T090000Z", day.to_string().replace('-', ""))
@@ -48,7 +49,7 @@ fn mail(from: &str, method: &str, uid: &str, lines: &str) -> String {
     )
 }
 
-/// A colleague sends something, and all that follows is done.
+/// Submits a message as a local user and waits until the spool is empty.
 async fn submit(site: &Site, who: &str, to: &str, message: &str) {
     let (from, to) = (format!("{who}@example.test"), format!("{to}@example.test"));
     let reply = site.signed_on(who).await.mail_again(&from, &[&to], message).await;
@@ -56,7 +57,7 @@ async fn submit(site: &Site, who: &str, to: &str, message: &str) {
     site.wait_for_spool(<[_]>::is_empty).await;
 }
 
-/// The event in somebody's calendar, unfolded; empty if there is none.
+/// Returns the unfolded event from the owner's calendar, or an empty string if there is none.
 async fn kept(site: &Site, owner: AccountId, uid: &str) -> String {
     let mailbox = MailboxId(owner.0);
     let Ok(folders) = site.stores.object_folders(mailbox, None).await.unwrap() else {
@@ -72,7 +73,7 @@ async fn kept(site: &Site, owner: AccountId, uid: &str) -> String {
     String::from_utf8_lossy(&text).replace("\r\n ", "")
 }
 
-/// Waits until the history says all of this of deliveries.
+/// Waits until the delivery events in message tracking contain all of `texts`.
 async fn told(site: &Site, texts: &[&str]) {
     let deadline = tokio::time::Instant::now() + PATIENCE;
     loop {
@@ -126,7 +127,7 @@ async fn only_colleagues_and_proven_acquaintances_fill_a_calendar_and_the_histor
         receive(mail(from, "REQUEST", uid, &lines)).await;
         assert_eq!(!kept(&site, id(&site, "anna"), uid).await.is_empty(), is_kept, "{uid}");
     }
-    // the signature of the format, and the class of a request
+    // The data is the TNEF signature followed by the message class of a meeting request.
     let winmail = "eJ8+IgAAAQiABwAfAAAASVBNLk1pY3Jvc29mdCBTY2hlZHVsZS5NdGdSZXEA";
     let head = "From: pal@good.test\r\nContent-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64";
     receive(format!("{head}\r\n\r\n{winmail}\r\n")).await;
@@ -161,7 +162,8 @@ async fn deputies_get_copies_and_nobody_else_acts_for_a_colleague() {
         submit(&site, "chen", "anna", &mail("chen@example.test", "REQUEST", uid, &lines)).await;
         assert!(!kept(&site, anna, uid).await.is_empty() && kept(&site, ben, uid).await.is_empty());
     }
-    // no copies of a mere file, of what is private by the calendar alone, or of what proves nothing
+    // Delegates get no copy of a plain calendar file, of an event that only the calendar marks as
+    // private, or of an unauthenticated message.
     let lines = format!("{}\nSEQUENCE:1\n{people}", day(3));
     let of_chen = |method: &str, uid: &str| mail("chen@example.test", method, uid, &lines);
     submit(&site, "chen", "anna", &of_chen("PUBLISH", "file")).await;
@@ -174,7 +176,7 @@ async fn deputies_get_copies_and_nobody_else_acts_for_a_colleague() {
     assert!(copies.len() == 1 && copies[0].contains("UID:open"), "{copies:?}");
 }
 
-/// What a room answers to somebody.
+/// Sends a booking request and returns the room's reply.
 async fn book(site: &Site, who: &str, uid: &str, lines: &str) -> String {
     let from = format!("{who}@example.test");
     let organizer = if lines.contains("ORGANIZER") {
@@ -201,7 +203,7 @@ async fn a_room_answers_by_its_terms_and_is_never_had_twice() {
     let (anna, ben) = (id(&site, "anna"), id(&site, "ben"));
     let every = |first, days| format!("{}\nRRULE:FREQ=DAILY;INTERVAL={days}", day(first));
     assert!(book(&site, "anna", "a", &every(2, 100)).await.contains("ACCEPTED"));
-    // they meet on day 202
+    // The two recurrence sets collide on day 202.
     let answer = book(&site, "ben", "b", &every(4, 99)).await;
     assert!(answer.contains("DECLINED") && answer.contains("It is taken at 1 of"), "{answer}");
     assert_eq!(kept(&site, room, "b").await, "");
@@ -215,7 +217,7 @@ async fn a_room_answers_by_its_terms_and_is_never_had_twice() {
     let first = book(&site, "ben", "e", &for_anna).await;
     assert!(first.contains("ACCEPTED"));
 
-    // who has it may call it something else, whatever the terms are by now, but not move it
+    // The holder of a booking may rename it under any later policy, but may not move it.
     change(&site, Booking { bookers: Some(Vec::new()), ..terms }.set(room)).await;
     let renamed = book(&site, "anna", "e", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(5))).await;
     let text = kept(&site, room, "e").await;

@@ -1,4 +1,4 @@
-//! Short conversations with next hops that do not do as the RFCs say, or have troubles of their own.
+//! Tests with next hops that violate the RFCs or are malfunctioning.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -24,7 +24,7 @@ async fn with_hop(script: Script) -> (Site, NextHop) {
     (site, hop)
 }
 
-/// What the queue says about its first recipient after so many attempts.
+/// Returns the last error of the first queued recipient after `attempts` attempts.
 async fn error_after(site: &Site, attempts: u32) -> String {
     let tried = |spool: &[SpoolEntry]| {
         spool.first().is_some_and(|entry| entry.recipients[0].attempts == attempts)
@@ -51,7 +51,7 @@ async fn who_hangs_up_on_wrong_addresses_gets_the_mail_for_the_others() {
             );
             assert_eq!(reported.contains(&text), gone, "{name}: {reported}");
         }
-        // once each
+        // Each valid recipient gets the message once.
         let commands = hop.commands().join("\n");
         let texts = hop.seen.lock().unwrap().texts.len();
         assert!((1..=3).contains(&texts), "{commands}");
@@ -77,7 +77,7 @@ async fn who_hangs_up_on_each_wrong_address_is_not_called_without_end() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whom_a_host_cannot_take_does_not_hold_up_the_others() {
-    // it has no TLS at the moment, so that nothing is final
+    // The host refuses STARTTLS, so no failure is permanent.
     let (site, hop) = with_hop(Script { extensions: WITH_TLS, ..POLITE }).await;
     let mut client = site.signed_on("anna").await;
     client.expect("MAIL FROM:<anna@example.test> SMTPUTF8", 250).await;
@@ -204,7 +204,7 @@ async fn who_is_put_off_goes_on_to_the_next_host() {
         site.dns.mx("partner.test", preference, &host);
         site.dns.host(&host, address);
     }
-    // its other address is not what is needed
+    // The second host must be tried before another address of the first.
     site.dns.host("first.partner.test", "127.0.0.2");
     let rcpt = &[("late", "451 4.3.0 come back"), ("gone", "550 5.1.1 no")];
     let first = Script { rcpt, ..POLITE };
@@ -248,7 +248,7 @@ async fn the_word_of_a_host_outranks_addresses_without_an_answer() {
     submit(&site, &["friend@partner.test"]).await;
     assert_eq!(error_after(&site, 1).await, "451 4.7.1 rate limited");
     assert_eq!(hop.seen.lock().unwrap().connections, 2, "two are enough");
-    // a host behind which we are the next one does not make a loop
+    // This server being a backup MX for the domain is not a loop.
     site.dns.mx("backup.test", 10, "mx.partner.test");
     site.dns.mx("backup.test", 20, "mirror.test");
     site.dns.host("mirror.test", "127.0.0.3");
@@ -284,7 +284,8 @@ async fn name_servers_are_asked_in_their_order_and_followed() {
     let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
     submit(&site, &["friend@branch.test"]).await;
     hop.wait(1).await;
-    // the one inside does not answer: what the other does not know may exist
+    // The internal server does not respond, so a name that the external server does not know may
+    // still exist.
     write(&["127.0.0.9", "127.0.0.3"]);
     submit(&site, &["friend@branch2.test"]).await;
     hop.wait(2).await;

@@ -1,4 +1,4 @@
-//! Mail servers that know no TLS of ours: their mail has to arrive all the same.
+//! Tests that mail still arrives from servers whose TLS is incompatible with this server's.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use tokio::{
 
 use crate::support::{Client, PATIENCE, Site};
 
-/// Begins TLS as a server that can use RSA certificates only, which this node does not have.
+/// Starts TLS as a client that supports only RSA certificates, which this node does not have.
 async fn fail(site: &Site) {
     let mut stream = TcpStream::connect(site.transfer).await.unwrap();
     let mut said = Vec::new();
@@ -44,14 +44,14 @@ async fn who_cannot_agree_on_tls_is_not_offered_it_again_and_delivers() {
     fail(&site).await;
     let deadline = Instant::now() + PATIENCE;
     let mut client = site.transfer().await;
-    // the client may know of it first
+    // The client may notice the failure before the server has recorded it.
     while client.expect("EHLO old.partner.test", 250).await.contains("STARTTLS") {
         assert!(Instant::now() < deadline);
         client = site.transfer().await;
     }
     client.mail("ann@partner.test", &["anna@example.test"], "Subject: x\r\n\r\nx\r\n").await;
     site.wait_for_inbox("anna", 1).await;
-    // passwords never travel in clear
+    // The submission port still offers STARTTLS, because passwords are never sent in plaintext.
     let mut client = Client::connect(site.submission).await;
     assert!(client.expect("EHLO pc.test", 250).await.contains("STARTTLS"));
 }

@@ -1,4 +1,4 @@
-//! Mail goes only to hosts whose key is proven, where DNS or the domain says so.
+//! Tests that DANE and MTA-STS restrict delivery to authenticated hosts.
 
 use hickory_resolver::proto::rr::rdata::tlsa::Selector;
 use posthouse_cluster::Timestamp;
@@ -43,7 +43,7 @@ async fn the_key_that_signed_dns_names_is_the_only_one() {
     assert!(why.contains("another key"), "{why}");
     let id = site.spool().await[0].id;
     site.stores.request(posthouse_store::Request::SpoolRemove { id }).await.unwrap();
-    // a question about the key that is not answered is no permission
+    // A failed TLSA lookup does not permit unauthenticated delivery.
     dns.domain("unsure.test", "127.0.0.22");
     site.spool_for("pal@unsure.test".into()).await;
     let why = why_it_waits(&site).await;
@@ -58,7 +58,7 @@ async fn a_policy_of_the_domain_is_kept_and_obeyed() {
     for (domain, mx, records, want) in [
         ("strict.test", "mx.strict.test", &["v=STSv1; id=7;"][..], "certificate"),
         ("moved.test", "other.test", &["v=STSv1; id=7;"], "does not name"),
-        // whoever can forge an answer of DNS cannot talk this host out of what it knows
+        // Forged DNS responses cannot displace a cached policy.
         ("silent.test", "other.test", &[], "does not name"),
         ("double.test", "other.test", &["v=STSv1; id=8;", "v=STSv1; id=9;"], "does not name"),
         ("unread.test", "other.test", &["v=STSv1; id=8;"], "does not name"),

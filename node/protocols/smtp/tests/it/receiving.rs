@@ -1,4 +1,4 @@
-//! Receiving and submission over real sockets, store, directory and sign-on.
+//! Tests for inbound mail and submission with real sockets, store, directory and authentication.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -50,9 +50,10 @@ async fn a_client_that_has_not_heard_the_answer_repeats_without_doubling() {
         site.wait_for_spool(<[_]>::is_empty).await;
     }
     assert_eq!(site.inbox("ben").await.len(), 2, "one from each sender");
-    // it may have failed there in the meantime, and be sent again for that reason
+    // Relayed mail is not deduplicated, because it may have failed remotely and been resent on
+    // purpose.
     assert_eq!(hop.seen.lock().unwrap().texts.len(), 2);
-    // who writes the same to somebody else means it
+    // The same message with different recipients is not a duplicate.
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test", "anna@example.test"], &message).await;
     assert_eq!((site.inbox("ben").await.len(), site.inbox("anna").await.len()), (3, 1));
@@ -62,7 +63,7 @@ async fn a_client_that_has_not_heard_the_answer_repeats_without_doubling() {
 async fn strangers_reach_recipients_of_ours_and_nobody_else() {
     let site = Site::new().await;
     let mut client = site.transfer().await;
-    client.expect("EHLO mail.example.test", 250).await; // trusted-looking name
+    client.expect("EHLO mail.example.test", 250).await; // The client uses this server's own name.
     client.expect("MAIL FROM:<anna@example.test>", 250).await;
     for (recipient, code) in [
         ("anna@example.test", 250),
@@ -72,7 +73,7 @@ async fn strangers_reach_recipients_of_ours_and_nobody_else() {
         ("Postmaster", 250),
         ("postmaster@example.test", 250),
         ("team@example.test", 250),
-        ("out@example.test", 250), // an alias that an administrator made leads outside
+        ("out@example.test", 250), // An administrator has pointed this alias at an external address.
         ("nobody@example.test", 550),
         ("x@elsewhere.test", 550),
         ("@example.test:x@elsewhere.test", 501),
@@ -86,14 +87,14 @@ async fn strangers_reach_recipients_of_ours_and_nobody_else() {
         ("x@elsewhere.test@example.test", 501),
         ("x@[127.0.0.1]", 550),
         ("x@mail.example.test", 550),
-        ("anna@ex\u{430}mple.test", 553), // Cyrillic
+        ("anna@ex\u{430}mple.test", 553), // The domain contains a Cyrillic letter.
         ("anna@xn--exmple-4nf.test", 550),
         ("anna@example.test.", 501),
     ] {
         let reply = client.command(&format!("RCPT TO:<{recipient}>")).await;
         assert!(reply.starts_with(&code.to_string()), "{recipient}: {reply}");
         if code > 500 {
-            client = site.transfer().await; // errors are counted
+            client = site.transfer().await; // A new connection avoids the error limit.
             client.expect("EHLO mail.example.test", 250).await;
             client.expect("MAIL FROM:<anna@example.test>", 250).await;
         }
@@ -134,7 +135,7 @@ async fn full_mailboxes_are_refused_and_do_not_keep_mail_from_a_group() {
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["anna@example.test"], MESSAGE).await;
     client.expect("MAIL FROM:<bob@sender.test> SIZE=100", 250).await;
-    client.expect("RCPT TO:<full@example.test>", 250).await; // no mailbox yet: found out at the end
+    client.expect("RCPT TO:<full@example.test>", 250).await; // The mailbox does not exist yet, so the quota is checked at the end of data.
     client.expect("DATA", 354).await;
     client.send(MESSAGE.as_bytes()).await;
     client.expect(".", 552).await;
@@ -284,7 +285,7 @@ async fn smuggled_messages_reach_nobody() {
     assert!(reply.starts_with("554 5.6.0"), "{reply}");
 }
 
-/// What a device says whose maker has never read an RFC.
+/// Replays the session of a device that ignores the RFCs.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_scanner_of_the_house_delivers() {
     let site = Site::new().await;
@@ -310,7 +311,7 @@ async fn everybody_sees_by_which_address_it_came_and_no_other() {
     let site = Site::new().await;
     let mut client = site.transfer().await;
     let to = ["anna@example.test", "info-x@example.org", "ben@example.org", "eve@example.test"];
-    // that somebody else has delivered it before is no loop
+    // An existing Delivered-To field from another server does not indicate a loop.
     let message = format!("Delivered-To: anna@example.test\r\n{MESSAGE}");
     client.mail("bob@sender.test", &to, &message).await;
     site.wait_for_spool(<[_]>::is_empty).await;
@@ -409,13 +410,13 @@ async fn people_who_share_an_address_do_not_take_each_others_place() {
     }
     let mut third = Client::connect_tls(site.submissions).await;
     third.expect("EHLO x.test", 250).await;
-    // those who have not signed on have the address for themselves
+    // Only unauthenticated connections count towards the limit for the IP address.
     let _strangers = [site.transfer().await, site.transfer().await];
     let mut stream = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
     let mut text = String::new();
     tokio::io::AsyncReadExt::read_to_string(&mut stream, &mut text).await.unwrap();
     assert_eq!(text, "421 4.7.0 too many connections\r\n");
-    // who waits for TLS hears it, too
+    // A client on the implicit TLS port also receives the reply.
     let _last = Client::connect_tls(site.submissions).await;
     let turned_away = Client::hear_tls(site.submissions).await;
     assert_eq!(turned_away, "421 4.7.0 too many connections\r\n");

@@ -1,4 +1,4 @@
-//! The records that a domain needs, compared with what DNS has.
+//! Tests for comparing a domain's expected DNS records with the published ones.
 
 use hickory_resolver::proto::rr::rdata::tlsa::Selector;
 use posthouse_smtp::RecordState::{self, Missing, Right, Wrong};
@@ -52,7 +52,7 @@ async fn each_record_is_right_missing_or_wrong() {
     ] {
         assert_eq!(of(&then, name), state, "{name}");
     }
-    // a key in DNS that is not ours keeps mail away
+    // A TLSA record for a different key blocks inbound mail.
     site.dns.tlsa(HOST, Selector::Spki, &[7; 32]);
     let domain = site.directory.domains()[0].clone();
     let records = site.context.records(&domain).await;
@@ -66,7 +66,7 @@ async fn each_record_is_right_missing_or_wrong() {
         (0..32).map(|at| u8::from_str_radix(&digits[2 * at..2 * at + 2], 16).unwrap()).collect();
     site.dns.tlsa(HOST, Selector::Spki, &digest);
     assert_eq!(of(&states(&site).await, &format!("TLSA _25._tcp.{HOST}")), Right);
-    // what names an authority says nothing of this certificate
+    // A TLSA record for a CA cannot be checked against this certificate.
     let other = Site::new().await;
     other.dns.authority(HOST, &[7; 32]);
     assert_eq!(of(&states(&other).await, &format!("TLSA _25._tcp.{HOST}")), Right);

@@ -1,4 +1,4 @@
-//! Mail for outside by a relay host.
+//! Tests for outbound mail through a relay host.
 
 use posthouse_directory::{Actor, Change, Pickup, Relay, RelayDkim, RelayTls, Space};
 
@@ -41,7 +41,7 @@ async fn all_mail_for_outside_goes_by_the_relay_host_that_is_set() {
     let site = Site::new().await;
     let (hop, relay) = relay(&site, SECURE).await;
     set(&site, &relay, "of the company").await;
-    // nobody has to know the domain here
+    // The recipient domain does not need to resolve locally.
     site.signed_on("anna")
         .await
         .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
@@ -137,7 +137,7 @@ async fn a_relay_host_can_be_tried_out_and_the_password_is_not_shown() {
     let tried = site.context.rehearse(wrong, "anna@example.test", "pal@far.test").await;
     assert!(tried.problem.contains("who is that?"), "{tried:?}");
     drop(hop);
-    // a password that could be a command is hidden as well
+    // A password that looks like a command is hidden as well.
     let login = Script { extensions: &["hop.test", "STARTTLS", "AUTH LOGIN"], ..SECURE };
     let (_hop, relay) = self::relay(&site, login).await;
     let relay = Relay { password: site.auth.seal(Relay::SECRET_CONTEXT, b"ab"), ..relay };

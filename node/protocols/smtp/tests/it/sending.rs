@@ -1,4 +1,4 @@
-//! Sending from the spool to next hops of the test's own.
+//! Tests for delivery from the spool to mock next hops.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::support::{NextHop, Script, Site, next_hop::POLITE};
 const MESSAGE: &str =
     "From: anna@example.test\r\nSubject: hello\r\n\r\nHow are you?\r\n.dot\r\n..two\r\n";
 
-/// Sends as anna; the message is accepted.
+/// Submits a message as anna and asserts that it is accepted.
 async fn submit(site: &Site, to: &[&str]) {
     let mut client = site.signed_on("anna").await;
     let reply =
@@ -48,7 +48,7 @@ async fn addresses_and_texts_of_others_stay_as_they_came() {
     let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
     let text = format!("Subject: {0}\r\n\r\n{0}\r\nGr\u{fc}\u{df}e\r\n", "x".repeat(2000));
     let mut stranger = site.transfer().await;
-    // an alias to partner.test
+    // The recipient is an alias for an address at partner.test.
     let reply = stranger.mail("ken..sato@sender.test", &["out@example.test"], &text).await;
     assert!(reply.starts_with("250"), "{reply}");
     assert!(hop.wait(1).await[0].ends_with(&format!("\r\n{text}")));
@@ -63,7 +63,8 @@ async fn addresses_and_texts_of_others_stay_as_they_came() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_best_host_that_answers_gets_the_message() {
     let site = Site::new().await;
-    // nothing listens at .1, .2 turns everybody away, .3 takes it
+    // Nothing listens on .1, the host on .2 refuses every session, and the host on .3 accepts the
+    // message.
     site.dns.mx("partner.test", 5, "dead.partner.test");
     site.dns.mx("partner.test", 10, "busy.partner.test");
     site.dns.mx("partner.test", 20, "mx.partner.test");
@@ -78,7 +79,7 @@ async fn the_best_host_that_answers_gets_the_message() {
     let hop = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
     submit(&site, &["friend@partner.test"]).await;
     hop.wait(1).await;
-    // without MX the domain's own address
+    // Without an MX record, the domain's address record is used.
     site.dns.host("plain.test", "127.0.0.3");
     submit(&site, &["friend@plain.test"]).await;
     hop.wait(2).await;
@@ -179,7 +180,7 @@ async fn a_late_message_is_reported_once_and_given_up_in_the_end() {
     })
     .await;
     site.pass(Duration::from_secs(5 * 3600));
-    let inbox = site.wait_for_inbox("anna", 2).await; // one for each domain
+    let inbox = site.wait_for_inbox("anna", 2).await; // Each domain causes one DSN.
     assert!(
         inbox
             .iter()
@@ -192,7 +193,8 @@ async fn a_late_message_is_reported_once_and_given_up_in_the_end() {
     assert_eq!(site.inbox("anna").await.len(), 2);
     site.pass(Duration::from_secs(6 * 3600));
     site.wait_for_spool(|s| s[0].recipients.iter().all(|r| r.attempts == 4)).await;
-    // a jump of the clock alone ends nothing: it must have been tried for half of that time
+    // A clock jump alone does not expire a message. The attempts must cover half of the queue
+    // lifetime.
     site.set("queue.give_up_hours", "1").await;
     site.pass(Duration::from_secs(120 * 3600));
     let inbox = site.wait_for_inbox("anna", 4).await;
@@ -212,7 +214,8 @@ async fn mail_does_not_wait_for_clocks_that_were_wrong() {
     hop.wait(1).await;
     support::spool_at(&site.stores, to(), Timestamp(0)).await;
     hop.wait(2).await;
-    // put off by such a clock: another node may be sending it, so it is left alone for as long as that can take
+    // An entry that was deferred by a wrong clock may be in delivery on another node, so it is left
+    // alone for one lease duration.
     site.dns.domain("later.test", "127.0.0.3");
     let id = support::spool_at(&site.stores, "friend@later.test".into(), now()).await;
     site.wait_for_spool(|spool| spool.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
@@ -232,7 +235,7 @@ async fn nobody_reports_about_the_null_sender() {
     let site = Site::new().await;
     site.dns.mx("partner.test", 0, "");
     let mut client = site.transfer().await;
-    let reply = client.mail("", &["out@example.test"], MESSAGE).await; // an alias to partner.test
+    let reply = client.mail("", &["out@example.test"], MESSAGE).await; // The recipient is an alias for an address at partner.test.
     assert!(reply.starts_with("250"), "{reply}");
     site.wait_for_spool(<[_]>::is_empty).await;
     let reply = client.mail("stranger@null.test", &["out@example.test"], MESSAGE).await;
@@ -335,7 +338,7 @@ async fn parameters_travel_with_the_message_and_nothing_is_downgraded() {
     old.wait(1).await;
     let inbox = site.wait_for_inbox("anna", 3).await;
     assert!(inbox[2].contains("Action: relayed"), "{}", inbox[2]);
-    // text in 8 bits arrives, too, though the next hop does not offer to take it
+    // 8-bit data is delivered even though the next hop does not advertise 8BITMIME.
     client.mail_again("anna@example.test", &["a@old.test"], "\r\nGrüße\r\n").await;
     assert!(old.wait(2).await[1].contains("Grüße"));
     assert!(!old.commands().iter().any(|command| command.contains("BODY=")));
@@ -355,7 +358,7 @@ async fn addresses_with_long_local_parts_come_in_and_go_out() {
     assert!(reply.starts_with("250"), "{reply}");
     client.expect("MAIL FROM:<>", 250).await;
     client.expect(&format!("RCPT TO:<{}>", long("example.test")), 550).await;
-    client.expect(&format!("RCPT TO:<info{}>", long("example.test")), 250).await; // a pattern
+    client.expect(&format!("RCPT TO:<info{}>", long("example.test")), 250).await; // This address matches a wildcard alias.
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -475,7 +478,7 @@ async fn mail_of_our_users_is_signed_as_soon_as_dns_has_the_keys() {
         assert_eq!(signatures, if published { 2 } else { 0 }, "{text}");
         assert_eq!(text.starts_with("DKIM-Signature: "), published);
     }
-    // what a stranger sends by an alias is not ours
+    // Mail that an external sender relays through an alias is not signed.
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["out@example.test"], message).await;
     assert!(!hop.wait(3).await.pop().unwrap().contains("DKIM-Signature"));

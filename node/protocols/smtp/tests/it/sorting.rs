@@ -1,4 +1,4 @@
-//! Rules of users (Sieve) and servers that have other recipients of a domain.
+//! Tests for Sieve scripts and split-domain routing.
 
 use std::time::Duration;
 
@@ -123,13 +123,14 @@ async fn who_is_still_at_the_old_server_is_asked_for_there() {
     assert!(old.wait(1).await[0].contains("Subject: moved"));
     site.wait_for_spool(<[_]>::is_empty).await;
 
-    // while it is away, its mail waits here until it asks for it
+    // While the other server is down, its mail is queued until it sends ETRN.
     let away = Relay { port: free_port().await, ..relay.clone() };
     change(&site, Relay::set_elsewhere(domain, Some(&away))).await;
     site.transfer().await.mail("pal@far.test", &["there@example.test"], &mail("kept")).await;
     site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
     change(&site, Relay::set_elsewhere(domain, Some(&relay))).await;
-    // who did not answer is left alone for a minute; by itself it would be tried after five
+    // A dead destination is skipped for a minute. Without ETRN, the retry would come after five
+    // minutes.
     site.pass(Duration::from_secs(61));
     let mut client = site.transfer().await;
     client.expect("EHLO old.test", 250).await;

@@ -1,5 +1,5 @@
-//! A node's SMTP in this process: store, directory and sign-on over a real log in a folder of its own, with a DNS server
-//! and next hops of the test's own on loopback addresses.
+//! An in-process SMTP node for tests. Its store, directory and authenticator use a real Raft log in
+//! a temporary directory, and a mock DNS server and mock next hops run on loopback addresses.
 #![allow(dead_code, unused_imports, unreachable_pub, clippy::unwrap_used)]
 
 pub mod client;
@@ -43,12 +43,12 @@ pub use client::Client;
 pub use dns::Dns;
 pub use next_hop::{NextHop, Script};
 
-/// Longest wait for anything.
+/// The timeout for every wait in the tests.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 pub const PASSWORD: &str = "correct horse battery";
 pub const HOST: &str = "mail.example.test";
 
-/// The real clock, moved ahead by the test.
+/// The real clock plus an offset that the test controls.
 struct ShiftedClock {
     real: Arc<dyn Clock>,
     ahead: Arc<AtomicU64>,
@@ -68,14 +68,14 @@ impl Clock for ShiftedClock {
     }
 }
 
-/// What is there while the node runs.
+/// The resources of a running node.
 struct Running {
     node: Node,
     stop: CancellationToken,
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// A node.
+/// A node under test.
 pub struct Site {
     folder: tempfile::TempDir,
     pub ahead: Arc<AtomicU64>,
@@ -95,14 +95,14 @@ pub struct Site {
     pub context: Arc<Context>,
 }
 
-/// How the node reaches others, and where mailboxes are if not all here.
+/// Overrides for the node's network, mailbox locations and DNS.
 #[derive(Clone)]
 pub struct Way {
     pub network: Arc<dyn Network>,
     pub locate: Option<Arc<dyn Locate>>,
-    /// Another way to ask DNS than the site's own.
+    /// A resolver that replaces the one for the server's own mock DNS.
     pub resolver: Option<Resolver>,
-    /// Believed keys of DNS.
+    /// The DNSSEC trust anchors.
     pub anchors: Option<Arc<TrustAnchors>>,
 }
 
@@ -113,8 +113,9 @@ impl Default for Way {
 }
 
 impl Site {
-    /// With users anna, ben, eve (disabled), full (no room), group team (anna, ben, full), aliases `info*` → anna, `out` →
-    /// friend@partner.test, `ping` ⇄ `pong`.
+    /// Starts a server with the users anna, ben, eve (disabled) and full (over quota), the group
+    /// team (anna, ben, full), and the aliases `info*` → anna, `out` → friend@partner.test and
+    /// `ping` ⇄ `pong`.
     pub async fn new() -> Self {
         Self::with_timeouts(Timeouts::default()).await
     }
@@ -203,7 +204,7 @@ impl Site {
         running.tasks.push(tokio::spawn(run_sender(Arc::new(sender), running.stop.clone())));
     }
 
-    /// Stops everything and starts again on the same folder.
+    /// Stops the node and restarts it on the same data directory.
     pub async fn restart(&mut self) {
         self.stop().await;
         let (stores, directory, auth, running) =
@@ -221,7 +222,7 @@ impl Site {
         running.node.shutdown().await.unwrap();
     }
 
-    /// A folder for what a test brings along.
+    /// Returns a directory for a test's own files.
     pub fn scratch(&self) -> &Path {
         self.folder.path()
     }
@@ -235,7 +236,8 @@ impl Site {
         Learning { directory, stores, env: environment(self.ahead.clone()) }
     }
 
-    /// Waits until the history has an event like that among those of an address, and gives all of its message.
+    /// Waits until a tracking search for `text` returns a matching event, and returns all events of
+    /// that message.
     pub async fn wait_for_event(&self, text: &str, wanted: impl Fn(&Event) -> bool) -> Vec<Event> {
         let search = Search { text: text.into(), limit: 100, ..Search::default() };
         let deadline = tokio::time::Instant::now() + PATIENCE;
@@ -251,7 +253,7 @@ impl Site {
         }
     }
 
-    /// Moves the clock of the node ahead.
+    /// Advances the node's clock.
     pub fn pass(&self, time: Duration) {
         self.ahead.fetch_add(time.as_millis() as u64, Ordering::SeqCst);
     }
@@ -260,12 +262,12 @@ impl Site {
         MailboxId(self.directory.login(name).unwrap().id.0)
     }
 
-    /// Messages in the INBOX of `name`, oldest first.
+    /// Returns the messages in the INBOX of `name`, oldest first.
     pub async fn inbox(&self, name: &str) -> Vec<String> {
         self.folder(name, "INBOX").await
     }
 
-    /// Messages in a folder of `name`, oldest first.
+    /// Returns the messages in a folder of `name`, oldest first.
     pub async fn folder(&self, name: &str, folder: &str) -> Vec<String> {
         let mailbox = self.mailbox(name);
         let request = Request::Folder { mailbox, name: folder.into() };
@@ -287,7 +289,7 @@ impl Site {
         messages
     }
 
-    /// Waits until the INBOX of `name` has so many messages.
+    /// Waits until the INBOX of `name` has at least `count` messages.
     pub async fn wait_for_inbox(&self, name: &str, count: usize) -> Vec<String> {
         let deadline = tokio::time::Instant::now() + PATIENCE;
         loop {
@@ -304,7 +306,7 @@ impl Site {
         }
     }
 
-    /// Puts a message into the spool.
+    /// Adds a message for `address` to the spool.
     pub async fn spool_for(&self, address: String) {
         spool_for(&self.stores, address).await;
     }
@@ -318,7 +320,7 @@ impl Site {
         entries
     }
 
-    /// Waits until the spool is as wanted.
+    /// Waits until the spool satisfies `wanted`.
     pub async fn wait_for_spool(&self, wanted: impl Fn(&[SpoolEntry]) -> bool) -> Vec<SpoolEntry> {
         let deadline = tokio::time::Instant::now() + PATIENCE;
         loop {
@@ -339,7 +341,7 @@ impl Site {
         Client::connect(self.transfer).await
     }
 
-    /// A client that has signed on as `name` on the TLS port.
+    /// Returns a client that has authenticated as `name` on the implicit TLS port.
     pub async fn signed_on(&self, name: &str) -> Client {
         let mut client = Client::connect_tls(self.submissions).await;
         client.expect(&format!("EHLO {name}.test"), 250).await;
@@ -348,12 +350,12 @@ impl Site {
     }
 }
 
-/// Puts a message into the spool of the first store.
+/// Adds a message for `address` to the spool of the first store.
 pub async fn spool_for(stores: &Stores, address: String) {
     spool_at(stores, address, Environment::real().clock.now()).await;
 }
 
-/// As [`spool_for`], by a node whose clock says `at`.
+/// Works like [`enqueue`], but as a node whose clock reads `at`.
 pub async fn spool_at(stores: &Stores, address: String, at: Timestamp) -> SpoolId {
     let request = Request::Deliver {
         envelope: Envelope {
@@ -476,7 +478,8 @@ fn tls() -> ServerTls {
     tls_of(&[HOST]).0
 }
 
-/// For these names, and the certificate.
+/// Returns a TLS configuration with a self-signed certificate for `names`, and that certificate in
+/// PEM format.
 pub fn tls_of(names: &[&str]) -> (ServerTls, String) {
     let names: Vec<String> = names.iter().map(ToString::to_string).collect();
     let made = rcgen::generate_simple_self_signed(names).unwrap();
@@ -484,5 +487,4 @@ pub fn tls_of(names: &[&str]) -> (ServerTls, String) {
     (ServerTls::new(pem.as_bytes(), key.as_bytes()).unwrap(), pem)
 }
 
-/// No limits.
 pub const UNLIMITED: Quota = Quota { bytes: None, items: None };

@@ -1,4 +1,5 @@
-//! Mailboxes in two stores, one of them on another node: accepted at once, delivered once.
+//! Tests with mailboxes in two stores, one of them on another node. Mail is accepted immediately
+//! and delivered exactly once.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -48,7 +49,7 @@ struct World {
 }
 
 impl World {
-    /// The usual site; ben's mailbox is in a store on another node.
+    /// Starts the standard test server, with ben's mailbox in a store on another node.
     async fn new() -> Self {
         let (wires, places) = (Wires::default(), Arc::new(Places::default()));
         let folder = tempfile::tempdir().unwrap();
@@ -74,7 +75,7 @@ impl World {
         self.node.shutdown().await.unwrap();
     }
 
-    /// Everybody named has so many messages and the spool is empty.
+    /// Asserts that each user has the given number of messages once the spool is empty.
     async fn expect(&self, counts: &[(&str, usize)]) {
         for (name, count) in counts {
             self.site.wait_for_inbox(name, *count).await;
@@ -91,7 +92,7 @@ async fn recipients_of_both_stores_get_it_once() {
     let world = World::new().await;
     let mut client = world.site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
-    // one store, and it answers: no spool is needed
+    // The only store involved is reachable, so the spool is not needed.
     assert_eq!(world.site.inbox("ben").await.len(), 1);
     let to = ["anna@example.test", "ben@example.test", "info1@example.test", "ben@example.test"];
     client.mail("bob@sender.test", &to, MESSAGE).await;
@@ -107,7 +108,7 @@ async fn mail_for_a_store_out_of_reach_waits_and_comes_once_after_healing() {
     for to in [&["ben@example.test"][..], &["ben@example.test", "anna@example.test"]] {
         client.mail("bob@sender.test", to, MESSAGE).await;
     }
-    // a full mailbox here does not keep the others' copies
+    // A full local mailbox does not block the other copies.
     client.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
     let waiting = world
         .site
@@ -157,7 +158,7 @@ async fn reports_find_senders_of_another_store() {
     client.mail("ben@example.test", &["nobody@partner.test"], MESSAGE).await;
     let report = world.site.wait_for_inbox("ben", 1).await.remove(0);
     assert!(report.contains("Action: failed"), "{report}");
-    // and a report of success about a mailbox there
+    // A success DSN also works for a mailbox in the remote store.
     let mut client = world.site.signed_on("anna").await;
     client.expect("MAIL FROM:<anna@example.test>", 250).await;
     client.expect("RCPT TO:<ben@example.test> NOTIFY=SUCCESS", 250).await;

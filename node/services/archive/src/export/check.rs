@@ -1,4 +1,4 @@
-//! Whether an export is as it was made. Needs nothing but the file.
+//! Verifies that an export is unaltered, using only the export file.
 
 use std::{
     collections::BTreeMap,
@@ -16,17 +16,18 @@ use crate::{
     shown::parse_id,
 };
 
-/// Problems after which no more is looked at.
+/// The number of problems after which verification stops.
 const PROBLEMS: usize = 100;
 
-/// What was found in an export.
+/// The result of verifying an export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CheckedExport {
-    /// Messages that fit their hashes and their envelopes.
+    /// The number of messages that match their hashes and envelopes.
     pub messages: u64,
-    /// SHA-256 of its list of hashes. Whoever changes a file can make that list anew: the audit log has what it must be.
+    /// The SHA-256 hash of the checksum file. Anyone who alters a file can regenerate the
+    /// checksums, so this value must be compared with the one in the audit log.
     pub fingerprint: String,
-    /// What is wrong.
+    /// The problems found.
     pub problems: Vec<String>,
 }
 
@@ -46,7 +47,7 @@ impl<R: Read + Seek> Files<R> {
         }
     }
 
-    /// A file that is as the list says; it leaves the list.
+    /// Reads a file, verifies its checksum and removes it from the checksum list.
     fn take(&mut self, name: &str) -> Result<Vec<u8>, String> {
         let sum = self.sums.remove(name).ok_or_else(|| format!("{name} is not in {SUMS}"))?;
         let bytes = self.read(name)?;
@@ -79,7 +80,8 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
     text.as_bytes().chunks(2).map(byte).collect()
 }
 
-/// Compares each file with the list of hashes, and each message and envelope with its record. An error: it is no export. Blocks.
+/// Checks each file against the checksums, and each message and envelope against its record. Fails
+/// if the file is not an export. This function blocks.
 pub fn check_export(file: impl Read + Seek) -> io::Result<CheckedExport> {
     let mut files = Files { zip: ZipArchive::new(file)?, sums: BTreeMap::new() };
     if files.zip.len() as u64 > 3 * MOST {

@@ -1,4 +1,4 @@
-//! Exports, and what is found in changed ones.
+//! Tests exports and the detection of altered exports.
 
 use std::{
     collections::BTreeMap,
@@ -42,7 +42,7 @@ fn pack(files: &Files) -> Cursor<Vec<u8>> {
     zip.finish().unwrap()
 }
 
-/// As somebody would who wants to hide a change.
+/// Regenerates the checksum file, as an attacker would to hide a change.
 fn with_new_sums(mut files: Files) -> Files {
     files.remove("SHA256SUMS");
     let line = |(name, bytes): (&String, &Vec<u8>)| {
@@ -88,7 +88,7 @@ async fn an_export_has_what_was_found_and_shows_each_change() {
         assert!(found.len() == 1 && found[0].contains(problem), "{problem}: {found:?}");
     }
     assert!(check_export(Cursor::new(&zip[..zip.len() - 30])).is_err());
-    // whatever byte is another one: it is told, or what is in the file is the same
+    // Any changed byte must either be reported or leave the verification result unchanged.
     for at in (0..zip.len()).step_by(7) {
         let mut spoiled = zip.clone();
         spoiled[at] ^= 1 << (at % 8);

@@ -1,4 +1,4 @@
-//! What goes into the archive, and that nothing takes it out.
+//! Tests which mail is archived, and that mailbox operations cannot remove it.
 
 use posthouse_store::{
     Direction::{In, Out},
@@ -10,7 +10,7 @@ use super::*;
 use crate::Scope;
 
 impl Site {
-    /// The directions as which a message is archived.
+    /// Returns the directions under which a message would be archived.
     fn ways(&self, sender: &str, user: Option<AccountId>, to: &[&str]) -> Vec<String> {
         let signed_on = user.map(|user| MailboxId(user.0)).into_iter().collect();
         let provenance = &Provenance { signed_on, ..stranger(to) };

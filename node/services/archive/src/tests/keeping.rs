@@ -1,4 +1,4 @@
-//! Retention, holds, and stores that go out of use.
+//! Tests retention, holds and retired stores.
 
 use posthouse_store::Direction;
 

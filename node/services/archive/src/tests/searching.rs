@@ -1,4 +1,4 @@
-//! Who finds what.
+//! Tests searches and search rights.
 
 use super::*;
 use crate::ArchiveError;
@@ -91,7 +91,7 @@ async fn the_right_is_by_name_and_domain_and_nothing_is_told_that_is_not_logged(
         "searched the archive for subject \"of\" (with the right of chen@two.test)"
     );
 
-    // the stores go on, the audit log does not
+    // The stores keep running, but the audit log is unavailable.
     site.node.stop_group(GroupId::DOMAIN).await.unwrap();
     assert_eq!(site.volumes().await.len(), 2);
     let (found, read) = tokio::join!(chen.search(&question, None, 9), chen.read(&of_two.id));

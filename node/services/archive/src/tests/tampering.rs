@@ -1,4 +1,4 @@
-//! What somebody does to the database shows.
+//! Tests that tampering with the database is detected.
 
 use posthouse_store::{ArchiveChange, Gap, Record, Recorded};
 use rusqlite::params;
@@ -12,7 +12,7 @@ use crate::{
 const RECORDS: &str = "folder = (SELECT id FROM folders WHERE name = 'Records')";
 const MESSAGES: &str = "folder = (SELECT id - 1 FROM folders WHERE name = 'Records')";
 
-/// Five messages and their seal, of which retention has erased the second.
+/// Archives and seals five messages, of which retention has erased the second.
 async fn sealed() -> Site {
     let site = Site::on().await;
     for number in 1..=5 {
@@ -33,7 +33,7 @@ impl Site {
         rows.next(1).await.unwrap().unwrap().remove(0)
     }
 
-    /// With a hash that fits.
+    /// Overwrites a record and updates its hash to match.
     fn rewrite(&self, record: &Record) {
         let (bytes, db) = (record.encode().unwrap(), self.database(1));
         let body = format!("(SELECT body FROM items WHERE {RECORDS} AND uid = {})", record.number);
@@ -104,7 +104,7 @@ async fn a_chain_that_is_written_anew_breaks_its_seal_and_is_left_as_it_is() {
     for number in 4..=7 {
         let mut record = site.row(number).await.record.unwrap();
         if let (4, Recorded::Mail { entry, .. }) = (number, &mut record.what) {
-            // so that retention would take it away
+            // The forged sender would make retention erase the message.
             entry.sender.address = "news@far.test".into();
         }
         record.previous = previous.unwrap_or(record.previous);
@@ -121,7 +121,7 @@ async fn a_chain_that_is_written_anew_breaks_its_seal_and_is_left_as_it_is() {
     assert!(site.audit().await[0].contains("is broken"));
     assert_eq!(site.problems().await, [after.problem]);
 
-    // who has the directory too is found out only by a seal that was kept elsewhere
+    // An attacker who also controls the directory is detected only by an externally stored seal.
     let anew = Some(Seal { number: 7, hash: hex(&previous.unwrap().0) });
     let anew = Sealing { seal: anew, erased: 1, ..Sealing::default() };
     site.archive.note(volume, &anew, "").await.unwrap();
@@ -156,7 +156,8 @@ async fn a_gap_that_leads_past_sealed_records_is_found_and_not_sealed() {
     let volume = site.volumes().await[0];
     let before = Sealing::of(&site.archive.directory, volume.id);
     assert!(before.announced.is_empty(), "{before:?}");
-    // all but the seal goes, the real erasure too: one message is as much as retention has announced
+    // Everything except the seal is removed, including the real erasure. The count of one message
+    // equals what retention announced.
     let (previous, link) = (volume.id.first_link(), site.row(6).await.stored.link);
     let gaps = vec![Gap { previous, link, count: 1 }];
     let erase = ArchiveChange::Erase { volume: volume.id, numbers: vec![5], gaps };

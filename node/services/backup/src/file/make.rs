@@ -1,4 +1,4 @@
-//! Making a backup.
+//! Writes a single-file backup.
 
 use std::{
     collections::HashSet,
@@ -17,20 +17,22 @@ use crate::{
     mailboxes,
 };
 
-/// Bytes of the directory in one record.
+/// The number of bytes of the directory database in one record.
 const PART: usize = 1 << 20;
-/// Bytes of bodies in one record; a larger one goes alone.
+/// The maximum size of the bodies in one record. A larger body gets a record of its own.
 pub(crate) const PORTION_BYTES: u64 = 4 << 20;
-/// Bodies that are remembered as written: one that several mailboxes have is there once. 48 bytes each.
+/// The maximum number of body hashes kept for deduplication across mailboxes. Each takes 48 bytes.
 pub(super) const REMEMBERED: usize = 1_000_000;
 
-/// Where the bytes of a backup go, in pieces of about 1 MiB; and why there are no more, if somebody says so.
+/// A channel for the backup data in chunks of about 1 MiB. An error item tells the receiver why the
+/// stream ended early.
 pub type Pieces = mpsc::Sender<Result<Bytes, String>>;
 
-/// Makes a backup of the whole domain, while it is used. Each mailbox is as it was at one moment, the directory as at the beginning.
-/// What waits for other servers is not in it. `folder` is for a copy of the directory, as long as that is needed.
+/// Writes an online backup of the whole domain. Each mailbox is a consistent snapshot, and the
+/// directory is copied at the start. The outbound queue is not included. `folder` holds the
+/// temporary copy of the directory.
 ///
-/// The backup is whole only if this returns without an error.
+/// The backup is complete only if this function returns `Ok`.
 pub async fn make(
     parts: &Parts,
     start: Start,
@@ -53,8 +55,9 @@ pub async fn make(
     writer.finish().await.map(|()| contents)
 }
 
-/// Makes such a file of a restore point. Returns what is missing or damaged there; then the file has no end, so that nobody takes it
-/// for whole.
+/// Exports a restore point as a single-file backup and returns descriptions of missing or damaged
+/// data. If there are any, the final chunk is omitted so that the file cannot be mistaken for a
+/// complete backup.
 pub async fn make_of_point(
     repository: &Repository,
     point: u64,
@@ -73,13 +76,14 @@ pub async fn make_of_point(
     writer.finish().await.map(|()| Vec::new())
 }
 
-/// A copy of the directory. It has that path only while it is made.
+/// Copies the directory database and opens the copy. The path `to` exists only while the copy is
+/// being written.
 pub(crate) async fn copy_directory(
     parts: &Parts,
     to: PathBuf,
 ) -> Result<tokio::fs::File, BackupError> {
     drop(Temporary(to.clone()));
-    // an open file outlives its name
+    // The open file stays readable after it is unlinked.
     let copy = Temporary(to);
     parts.directory.copy_to(copy.0.clone()).await.map_err(BackupError::unavailable)?;
     Ok(tokio::fs::File::open(&copy.0).await?)
@@ -92,12 +96,12 @@ struct Writer {
     contents: Contents,
 }
 
-/// A file that goes with the value.
+/// A file that is deleted on drop.
 struct Temporary(PathBuf);
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // what is left after a crash is replaced by the next one
+        // The next backup replaces any file that a crash leaves behind.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -121,7 +125,8 @@ impl Writer {
 
     async fn put(&mut self, record: &Record) -> Result<(), BackupError> {
         self.sealer.push(&record.encode()?);
-        // one by one: whoever takes them sets the pace, and a large message does not keep a thread
+        // Sending one chunk at a time applies backpressure and keeps a large message from blocking
+        // the thread.
         while let Some(piece) = self.sealer.next()? {
             self.send(piece).await?;
         }
@@ -164,7 +169,8 @@ impl Writer {
             if !properties.is_empty() {
                 self.put(&Record::Properties { folder, properties }).await?;
             }
-            // one whose item was removed meanwhile goes when the mailbox is taken over
+            // An object whose item was deleted in the meantime is dropped when the restored mailbox
+            // is activated.
             for some in rows.chunks(MoveStep::PORTION) {
                 self.put(&Record::Objects { folder, objects: some.to_vec() }).await?;
             }
@@ -177,7 +183,8 @@ impl Writer {
         self.put(&Record::MailboxEnd).await
     }
 
-    /// Items of a folder with their bodies. What somebody has removed meanwhile is left out.
+    /// Writes items of a folder with their bodies, skipping items that were deleted in the
+    /// meantime.
     async fn items(
         &mut self,
         source: &Source<'_>,
@@ -200,7 +207,8 @@ impl Writer {
     }
 }
 
-/// The next items that go together, and their bodies that are not written yet: those stay below [`PORTION_BYTES`].
+/// Returns the next batch of items and the hashes of its unwritten bodies, whose total size is
+/// limited by [`MAX_BATCH_BYTES`].
 fn portion(
     items: &mut Peekable<impl Iterator<Item = MovedItem>>,
     written: &HashSet<BodyHash>,

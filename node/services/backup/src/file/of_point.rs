@@ -1,4 +1,4 @@
-//! A restore point as the records of a backup in one file.
+//! Reads a restore point as the records of a single-file backup.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -17,15 +17,14 @@ use crate::{
     repository::point::{MailboxList, decode},
 };
 
-/// Records that are read ahead.
 const AHEAD: usize = 4;
-/// Parts of the directory that are read at once.
 const PARTS: usize = 64;
 
-/// Which mailboxes, each with these of its folders and pieces, or with all.
+/// The mailboxes to read, each with a subset of its folders and segments, or `None` for all of
+/// them.
 pub(crate) type Choice = Vec<(SavedMailbox, Option<MailboxList>)>;
 
-/// Records of a point, read while the ones before are used.
+/// Yields the records of a restore point, which a background task reads ahead.
 pub(crate) struct Unfolding {
     records: mpsc::Receiver<Result<Record>>,
     lost: Arc<Mutex<Vec<String>>>,
@@ -176,7 +175,8 @@ impl Reading {
     }
 }
 
-/// In portions whose bodies may be in memory together; a larger one goes alone.
+/// Splits items into batches whose bodies fit in memory together. An oversized item forms its own
+/// batch.
 pub(crate) fn portions<T>(all: &[T], size: impl Fn(&T) -> u32) -> Vec<&[T]> {
     let (mut portions, mut from, mut bytes) = (Vec::new(), 0, 0);
     for (at, one) in all.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Records from the bytes of a backup.
+//! Decodes the records of a single-file backup.
 
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -9,18 +9,18 @@ use super::{
 };
 use crate::BackupError;
 
-/// Reads a backup from its beginning to its end.
+/// Reads a backup sequentially.
 pub(super) struct Reader<R> {
     input: R,
     opener: Opener,
     content: BytesMut,
-    /// Bytes that were read.
+    /// The number of bytes consumed from the input.
     read: u64,
-    /// The last piece was there.
+    /// Whether the final chunk has been read.
     ended: bool,
 }
 
-/// A backup that ends early is cut off; anything else is an error of the disk or the line.
+/// Maps an unexpected EOF to a truncated backup. Any other error is a disk or network error.
 fn cut_off(error: std::io::Error) -> BackupError {
     match error.kind() {
         std::io::ErrorKind::UnexpectedEof => BackupError::CutOff,
@@ -41,12 +41,12 @@ impl<R: AsyncRead + Unpin + Send> Reader<R> {
         Ok(Self { input, opener, content: BytesMut::new(), read: HEADER as u64, ended: false })
     }
 
-    /// What was read last makes no sense.
+    /// Returns the error for invalid data at the current offset.
     pub(super) fn damaged(&self) -> BackupError {
         BackupError::Damaged(self.read)
     }
 
-    /// The next record; `None` behind the last one.
+    /// Returns the next record, or `None` after the last one.
     pub(super) async fn next(&mut self) -> Result<Option<Record>, BackupError> {
         if !self.fill(4).await? {
             return match self.content.is_empty() {
@@ -62,7 +62,7 @@ impl<R: AsyncRead + Unpin + Send> Reader<R> {
         postcard::from_bytes(&record).map(Some).map_err(|_| self.damaged())
     }
 
-    /// Reads on until there are so many bytes; false: there are fewer.
+    /// Reads until `wanted` bytes are buffered. Returns false if the backup ends first.
     async fn fill(&mut self, wanted: usize) -> Result<bool, BackupError> {
         while self.content.len() < wanted && !self.ended {
             self.piece().await?;

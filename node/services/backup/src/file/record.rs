@@ -1,4 +1,4 @@
-//! What is in a backup: records, each with its length before it.
+//! The length-prefixed records of a backup.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -10,25 +10,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::BackupError;
 
-/// Most bytes of a record: the largest message, and what goes along.
+/// The maximum size of a record in bytes: the largest message plus its metadata.
 pub(super) const MAX_RECORD: usize = Store::MAX_MESSAGE + (16 << 20);
 
-/// What a backup says of itself before anything else.
+/// The metadata at the start of a backup.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Start {
-    /// Version of the program that made it.
+    /// The version of the server that created the backup.
     pub program: String,
     /// The primary domain.
     pub domain: String,
-    /// Host name of the node that made it; the one that restores it takes it over.
+    /// The host name of the node that created the backup. The restoring node adopts it.
     pub host: String,
-    /// Site of that node.
+    /// The site of the node that created the backup.
     pub site: String,
-    /// When it was begun.
+    /// The time at which the backup started.
     pub at: Timestamp,
-    /// The key that secrets in the directory are sealed with.
+    /// The key that encrypts the secrets in the directory.
     pub vault_key: Vec<u8>,
-    /// Certificates of that node for clients: names and contents.
+    /// The node's client-facing TLS certificates, as file names and contents.
     pub certificates: Vec<(String, Vec<u8>)>,
 }
 
@@ -43,44 +43,43 @@ impl std::fmt::Debug for Start {
     }
 }
 
-/// What a backup has.
+/// The amount of data in a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
-    /// Mailboxes.
     pub mailboxes: u64,
-    /// Messages in them.
     pub messages: u64,
-    /// Bytes of those, each counted where it lies.
+    /// The total size of the messages, counting every copy of a deduplicated message.
     pub bytes: u64,
 }
 
-/// One record. The order is the number in the file: new ones come last.
+/// A record of a backup. The variant index is stored in the file, so new variants must be added at
+/// the end.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Record {
-    /// Comes first.
+    /// The first record.
     Start(Start),
-    /// A part of the directory's file, in order.
+    /// The next chunk of the directory database.
     Directory(Bytes),
-    /// A mailbox; its folders' items follow.
+    /// The start of a mailbox. The items of its folders follow.
     Mailbox { id: MailboxId, state: MailboxState, folders: Vec<FolderState> },
-    /// Items of a folder, with the bodies that no record before had.
+    /// Items of a folder, with the bodies that no earlier record contains.
     Items { folder: FolderId, items: Vec<MovedItem>, messages: Vec<Message> },
-    /// All of the mailbox was there.
+    /// The end of a complete mailbox.
     MailboxEnd,
-    /// Comes last.
+    /// The last record.
     End(Contents),
-    /// What is said of a calendar or an address book.
+    /// The properties of a calendar or address book.
     Properties { folder: FolderId, properties: Vec<Property> },
-    /// What is known of the items of one: events, contacts and the like.
+    /// The metadata of events, contacts and other objects in a calendar or address book.
     Objects { folder: FolderId, objects: Vec<ObjectRow> },
-    /// Ids and threads of items of a folder of mail.
+    /// The email ids and thread ids of items in a mail folder.
     Emails { folder: FolderId, emails: Vec<MovedEmail> },
-    /// Who moved and deleted in the mailbox.
+    /// Rows of the mailbox audit log.
     Trail(Vec<TrailRow>),
 }
 
 impl Record {
-    /// With its length.
+    /// Encodes the record with its length prefix.
     pub(super) fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let mut bytes = postcard::to_extend(self, vec![0; 4])
             .map_err(|error| BackupError::Storage(error.to_string()))?;

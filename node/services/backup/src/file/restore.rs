@@ -1,4 +1,4 @@
-//! Reading a backup: into a new cluster, or only to see whether it is whole.
+//! Reads a backup, either to restore it into a new cluster or to verify it.
 
 use std::io;
 
@@ -11,18 +11,18 @@ use tokio::io::AsyncRead;
 use super::{Contents, Start, of_point::Unfolding, reader::Reader, record::Record};
 use crate::{BackupError, Repository};
 
-/// The store that mailboxes of a backup come from: none that ever was.
+/// The nominal source store of restored mailboxes. No real store has this id.
 const NOWHERE: GroupId = GroupId(0);
 
-/// A backup that is read from its beginning to its end: [`Restore::open`], [`Restore::directory`], [`Restore::mailboxes`].
+/// Reads a backup sequentially. Call [`FullRestore::open`], [`FullRestore::read_directory`] and
+/// [`FullRestore::restore_mailboxes`] in that order.
 pub struct Restore<R> {
     reader: Records<R>,
     start: Start,
-    /// The record behind the directory.
+    /// The first record after the directory.
     next: Option<Record>,
 }
 
-/// Where records come from.
 enum Records<R> {
     File(Box<Reader<R>>),
     Point(Unfolding),
@@ -45,7 +45,8 @@ impl<R: AsyncRead + Unpin + Send> Records<R> {
 }
 
 impl Restore<tokio::io::Empty> {
-    /// Reads a restore point; `None`: the newest one. What is missing or damaged is left out, see [`Restore::lost`].
+    /// Opens the given restore point, or the newest one for `None`. Missing or damaged data is
+    /// skipped; see [`FullRestore::lost`].
     pub async fn of_point(repository: &Repository, id: Option<u64>) -> Result<Self, BackupError> {
         let newest = async || repository.points().await.map(|all| all.first().map(|one| one.id));
         let id = if id.is_some() { id } else { newest().await? };
@@ -58,7 +59,7 @@ impl Restore<tokio::io::Empty> {
     }
 }
 
-/// A mailbox that arrives.
+/// A mailbox that is being imported into a store.
 struct Arriving {
     mailbox: MailboxId,
     id: MoveId,
@@ -67,7 +68,7 @@ struct Arriving {
 }
 
 impl<R: AsyncRead + Unpin + Send> Restore<R> {
-    /// Reads the beginning.
+    /// Opens a backup file and reads its header.
     pub async fn open(input: R, passphrase: &str) -> Result<Self, BackupError> {
         Self::begin(Records::File(Box::new(Reader::new(input, passphrase).await?))).await
     }
@@ -79,7 +80,7 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
         }
     }
 
-    /// What a restore point should have had and did not, so far: a line for each folder.
+    /// Returns the data found missing from a restore point so far, as one line per folder.
     pub fn lost(&self) -> Vec<String> {
         match &self.reader {
             Records::File(_) => Vec::new(),
@@ -87,12 +88,12 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
         }
     }
 
-    /// What the backup says of itself.
     pub fn start(&self) -> &Start {
         &self.start
     }
 
-    /// Hands out the file of the directory, in parts. It is for [`posthouse_directory::begin`].
+    /// Passes the directory database to the callback in chunks. The resulting file is the input of
+    /// [`posthouse_directory::init_cluster_from_backup`].
     pub async fn directory(
         &mut self,
         mut part: impl FnMut(&[u8]) -> io::Result<()> + Send,
@@ -108,8 +109,9 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
         }
     }
 
-    /// Puts all mailboxes into a store, under new UIDVALIDITYs: programs have seen numbers that the backup does not know. `None`: only
-    /// looks whether all is there. `tell` hears of each mailbox.
+    /// Restores all mailboxes into `store`, or only verifies the backup if `store` is `None`.
+    /// Folders get new UIDVALIDITY values because clients have seen UIDs that the backup does not
+    /// contain. `on_progress` is called after each mailbox.
     pub async fn mailboxes(
         &mut self,
         store: Option<&Store>,
@@ -178,7 +180,7 @@ async fn step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupError> 
 
 impl Arriving {
     fn new(mailbox: MailboxId, state: MailboxState) -> Self {
-        // any number that no other mailbox has
+        // The id only has to be unique per mailbox.
         let id = MoveId(!mailbox.0.as_u128());
         Self { mailbox, id, state, step: 0 }
     }
@@ -193,7 +195,7 @@ impl Arriving {
         step(store, import).await
     }
 
-    /// From now on it is a mailbox like others.
+    /// Completes the import and activates the mailbox.
     async fn end(&mut self, store: Option<&Store>) -> Result<(), BackupError> {
         self.take(store, Portion::Mailbox(self.state)).await?;
         step(store, MoveStep::Inherit { mailbox: self.mailbox, lost: NOWHERE }).await

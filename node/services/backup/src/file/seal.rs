@@ -1,5 +1,6 @@
-//! How a backup is encrypted: in pieces of at most 1 MiB, each by AES-256-GCM with a key that argon2id makes of the passphrase and a
-//! random salt. A piece's number, and whether it is the last one, are its nonce: none can be left out, moved, or cut off unnoticed.
+//! Encryption of single-file backups. Each chunk of at most 1 MiB is encrypted with AES-256-GCM,
+//! using a key that Argon2id derives from the passphrase and a random salt. The nonce consists of
+//! the chunk number and a last-chunk flag, so omission, reordering and truncation are detected.
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -9,34 +10,36 @@ use zeroize::Zeroizing;
 
 use crate::BackupError;
 
-/// What a backup begins with. The line end shows files that went through something that changes texts.
+/// The magic string at the start of a backup. The CRLF reveals files that went through a text-mode
+/// conversion.
 const MAGIC: &[u8; 20] = b"posthouse backup 1\r\n";
-/// What it has in common with later formats.
+/// The part of the magic string that later formats share.
 const FAMILY: &[u8] = b"posthouse backup ";
 const SALT: usize = 16;
-/// Bytes before the first piece.
+/// The number of bytes before the first chunk.
 pub(super) const HEADER: usize = MAGIC.len() + SALT;
-/// Most bytes of content in a piece.
+/// The maximum plaintext size of a chunk.
 const PIECE: usize = 1 << 20;
-/// Most bytes of a piece in the file.
+/// The maximum size of a chunk in the file.
 pub(super) const SEALED: usize = PIECE + 16;
-/// Marks the last piece, in its length.
+/// The bit in the length prefix that marks the final chunk.
 const LAST: u32 = 1 << 31;
-/// Cost of a guess: 64 MiB and three passes over them. Whoever has the file has all the time in the world.
+/// The Argon2id cost: three passes over 64 MiB. An attacker who has the file can guess offline
+/// without a time limit.
 const MEMORY_KIB: u32 = 64 * 1024;
 const PASSES: u32 = 3;
 
-/// Fewest characters of a passphrase.
 const MIN_PASSPHRASE: usize = 12;
 
-/// Why a passphrase is not taken for a new backup, if so.
+/// Returns the reason why a passphrase is unacceptable for a new backup, if any.
 pub fn passphrase_problem(passphrase: &str) -> Option<String> {
     (passphrase.chars().count() < MIN_PASSPHRASE).then(|| {
         format!("the passphrase of a backup has at least {MIN_PASSPHRASE} characters: somebody who has the file can try as many as he likes")
     })
 }
 
-/// Takes as long as 64 MiB are worked through three times: not for the threads that serve.
+/// Derives the key from the passphrase. This makes three passes over 64 MiB and must not run on an
+/// async worker thread.
 pub(crate) fn key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, BackupError> {
     let broken = |error: &dyn std::fmt::Display| BackupError::Storage(format!("key: {error}"));
     let params = Params::new(MEMORY_KIB, PASSES, 1, None).map_err(|error| broken(&error))?;
@@ -55,7 +58,6 @@ fn nonce(number: u64, last: bool) -> Nonce {
     Nonce::assume_unique_for_key(nonce)
 }
 
-/// Encrypts.
 pub(super) struct Sealer {
     key: LessSafeKey,
     number: u64,
@@ -63,7 +65,7 @@ pub(super) struct Sealer {
 }
 
 impl Sealer {
-    /// Also what the file begins with. Blocks.
+    /// Returns the encryptor and the file header. This function blocks.
     pub(super) fn new(passphrase: &str) -> Result<(Self, Bytes), BackupError> {
         let mut header = MAGIC.to_vec();
         header.resize(HEADER, 0);
@@ -72,12 +74,12 @@ impl Sealer {
         Ok((Self { key, number: 0, rest: BytesMut::new() }, header.into()))
     }
 
-    /// Takes content; [`Self::next`] gives it back in pieces.
+    /// Buffers plaintext, which [`Self::next`] returns as encrypted chunks.
     pub(super) fn push(&mut self, content: &[u8]) {
         self.rest.extend_from_slice(content);
     }
 
-    /// The next piece, if one is full.
+    /// Returns the next encrypted chunk if a full one is buffered.
     pub(super) fn next(&mut self) -> Result<Option<Bytes>, BackupError> {
         if self.rest.len() < PIECE {
             return Ok(None);
@@ -86,7 +88,7 @@ impl Sealer {
         self.seal(piece, false).map(Some)
     }
 
-    /// The last piece.
+    /// Returns the final chunk.
     pub(super) fn finish(mut self) -> Result<Bytes, BackupError> {
         let rest = self.rest.split();
         self.seal(rest, true)
@@ -106,14 +108,13 @@ impl Sealer {
     }
 }
 
-/// Decrypts.
 pub(super) struct Opener {
     key: LessSafeKey,
     number: u64,
 }
 
 impl Opener {
-    /// Blocks.
+    /// Checks the file header and derives the key. This function blocks.
     pub(super) fn new(passphrase: &str, header: &[u8; HEADER]) -> Result<Self, BackupError> {
         let (magic, salt) = header.split_at(MAGIC.len());
         match magic.starts_with(FAMILY) {
@@ -124,14 +125,14 @@ impl Opener {
         Ok(Self { key: key(passphrase, salt)?, number: 0 })
     }
 
-    /// Bytes of the piece that follows, and whether it is the last one, by the four bytes before it.
+    /// Parses a four-byte prefix into the length of the next chunk and its last-chunk flag.
     pub(super) fn length(head: [u8; 4]) -> Option<(usize, bool)> {
         let head = u32::from_be_bytes(head);
         let length = (head & !LAST) as usize;
         (length <= SEALED).then_some((length, head & LAST != 0))
     }
 
-    /// Decrypts the next piece in its place; `None`: it is not what was written.
+    /// Decrypts the next chunk in place. Returns `None` if authentication fails.
     pub(super) fn open<'a>(&mut self, piece: &'a mut [u8], last: bool) -> Option<&'a [u8]> {
         let nonce = nonce(self.number, last);
         let content = self.key.open_in_place(nonce, Aad::from(MAGIC), piece).ok()?;
@@ -139,7 +140,8 @@ impl Opener {
         Some(content)
     }
 
-    /// Whether nothing was decrypted so far: then it is the passphrase that is wrong.
+    /// Returns whether no chunk has been decrypted yet, in which case a failure indicates a wrong
+    /// passphrase.
     pub(super) fn is_new(&self) -> bool {
         self.number == 0
     }

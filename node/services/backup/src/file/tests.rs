@@ -15,7 +15,7 @@ use crate::{
     testing::{self, PASSPHRASE, append, ask, folders, open, start},
 };
 
-/// Folder, size and flags of each message.
+/// Returns the folder, size and flags of each message.
 async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)> {
     let mut all = Vec::new();
     for folder in folders(parts, mailbox).await {
@@ -30,7 +30,7 @@ async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)
     all
 }
 
-/// A domain with two users; their mailboxes.
+/// Creates a domain with two users and returns their mailboxes.
 async fn domain(parts: &Parts) -> [MailboxId; 2] {
     testing::begin_domain(parts).await;
     [testing::user(parts, "admin").await, testing::user(parts, "anna").await]
@@ -52,7 +52,7 @@ async fn backup(parts: &Parts, folder: &Path) -> (Vec<u8>, Contents) {
     (all, made.unwrap())
 }
 
-/// Makes a node of a backup.
+/// Restores a backup onto a new node.
 async fn restored(backup: &[u8], folder: &Path) -> (Node, Parts) {
     testing::restored(&mut Restore::open(backup, PASSPHRASE).await.unwrap(), folder).await
 }
@@ -96,7 +96,8 @@ async fn a_domain_comes_back_with_all_its_mail_under_new_uidvalidities() {
     let nodes = new.directory.nodes();
     assert!(!nodes[0].is_member() && nodes[1].host == "new.example.test", "{nodes:?}");
 
-    // what it began with is in no log: that has to be gone before anybody joins
+    // The restored state is not in the Raft log, so the log must be compacted before another node
+    // joins.
     new.directory.group().checkpoint().await.unwrap();
     append(&new, anna, "INBOX", "afterwards", 10).await;
     node.shutdown().await.unwrap();
@@ -105,7 +106,7 @@ async fn a_domain_comes_back_with_all_its_mail_under_new_uidvalidities() {
     assert_eq!(messages(&again, anna).await.len(), 4);
 }
 
-/// What is in the usual calendar, and how it is called.
+/// Returns the default calendar and the names and metadata of its objects.
 async fn calendar(parts: &Parts, mailbox: MailboxId) -> (ObjectFolder, Vec<(String, Facts)>) {
     let folders = parts.stores.object_folders(mailbox, None).await.unwrap().unwrap();
     let folder = folders.into_iter().find(|one| one.slug == "calendar").unwrap();
@@ -254,7 +255,7 @@ async fn what_is_wrong_with_a_backup_is_named() {
     let mut changed = good.clone();
     changed[piece + 100] ^= 1;
     assert_eq!(look(changed, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
-    // a whole piece less, and one that says that it is the last
+    // The next two cases omit a whole chunk and falsely mark a chunk as the last one.
     let shorter = [&good[..piece], &good[2 * piece - HEADER..]].concat();
     assert_eq!(look(shorter, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
     let mut ended = good[..2 * piece - HEADER].to_vec();

@@ -1,4 +1,5 @@
-//! How plans have fared, what is due, and what needs attention. Kept beside the documents, so that a run is no line of the audit log.
+//! The results, due jobs and alerts of backup plans. They are stored as ephemerals beside the plan
+//! documents, so that runs do not create audit log entries.
 
 use std::time::Duration;
 
@@ -13,37 +14,39 @@ use crate::{
     timetable::local,
 };
 
-/// Space of all this in the directory; keys are the plan's id and one of the bytes below.
+/// The ephemeral space in the directory. Each key is a plan id followed by one of the bytes below.
 const SPACE: &str = "backup plan";
 const STATE: u8 = b's';
 const PROGRESS: u8 = b'p';
-/// By [`Job`].
+/// The key suffixes of job requests, indexed by [`BackupJob`].
 const WISHES: [u8; 2] = [b'b', b'r'];
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 const KEPT: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
-/// Progress that is not renewed for so long is that of a node that has died.
+/// Progress expires unless it is refreshed within this time, because its node has presumably
+/// crashed.
 const FRESH: Duration = Duration::from_secs(30);
-/// A run that failed is tried again after so many milliseconds.
+/// The delay before a failed run is retried.
 const AGAIN: u64 = HOUR / 4;
-/// A backup that has not begun so long after its time is missing.
+/// A backup is reported as missing if it has not started this long after its scheduled time.
 const LATE: u64 = 2 * HOUR;
-/// Packs are thinned out at most once in so long: it reads all lists.
+/// The minimum interval between pack compactions, which read all manifests.
 const THINNING: u64 = 7 * DAY;
 
-/// Only the node that runs the plan writes it.
+/// The persistent state of a plan. Only the node that runs the plan writes it.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct State {
     pub(crate) last: Option<RunReport>,
     pub(crate) last_good: Option<PointInfo>,
-    /// The newest point, and [`Plan::placed`] then.
+    /// The id of the newest restore point, and the value of [`BackupPlan::placed`] when it was
+    /// written.
     pub(crate) last_point: Option<(u64, Timestamp)>,
     pub(crate) rehearsal: Option<RehearsalReport>,
     pub(crate) foreign: bool,
     pub(crate) thinned: Timestamp,
-    /// The last wish for each [`Job`] that is over.
+    /// The last completed request for each [`BackupJob`].
     pub(crate) answered: [u64; 2],
 }
 
@@ -52,17 +55,17 @@ impl State {
         now.0.abs_diff(self.thinned.0) >= THINNING
     }
 
-    /// The newest point that was written to the place that the plan has now.
+    /// Returns the newest restore point that was written to the plan's current target.
     pub(crate) fn last_point_of(&self, plan: &Plan) -> Option<u64> {
         self.last_point.filter(|last| last.1 == plan.placed).map(|last| last.0)
     }
 
-    /// The last run, unless it was good.
+    /// Returns the last run unless it produced a complete restore point.
     fn failure(&self) -> Option<&RunReport> {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
     }
 
-    /// Whether the last rehearsal has found damage that no run has seen to.
+    /// Returns whether the last restore test found damage and no backup has run since.
     fn needs_mending(&self) -> bool {
         let found = self.rehearsal.as_ref().filter(|one| !one.damaged.is_empty());
         found.is_some_and(|found| self.last.as_ref().is_none_or(|last| last.began < found.ended))
@@ -105,7 +108,7 @@ impl Plans {
         self.noted(plan, STATE).unwrap_or_default()
     }
 
-    /// The last wish for a job; 0: none.
+    /// Returns the id of the last request for a job, or 0 if there is none.
     pub(crate) fn wish(&self, plan: Uuid, job: Job) -> u64 {
         self.noted(plan, WISHES[job as usize]).unwrap_or(0)
     }
@@ -114,7 +117,7 @@ impl Plans {
         self.change(actor(), vec![self.noting(plan, PROGRESS, Some(progress))]).await
     }
 
-    /// A job is over.
+    /// Saves the state at the end of a job and clears the progress.
     pub(crate) async fn note_state(&self, plan: Uuid, state: &State) -> Result<()> {
         let all =
             vec![self.noting(plan, STATE, Some(state)), self.noting::<()>(plan, PROGRESS, None)];
@@ -127,11 +130,12 @@ impl Plans {
         [Job::Backup, Job::Rehearsal].into_iter().filter(is_open).collect()
     }
 
-    /// The first time of the timetable since the last point. One that has passed is made up.
+    /// Returns the first scheduled time after the last complete restore point. A time in the past
+    /// causes a catch-up run.
     fn planned(&self, plan: &Plan, state: &State) -> Option<Timestamp> {
         let now = self.env.clock.now();
         let last = state.last_good.as_ref().map_or(plan.since, |good| good.at.max(plan.since));
-        // a clock that was far ahead once must not stop all backups
+        // A clock that was once far ahead must not stop all future backups.
         let is_ahead = |at: Timestamp| at.0 > now.0 + DAY;
         let last = match state.last_good.as_ref().map(|good| good.at).filter(|at| !is_ahead(*at)) {
             sane if is_ahead(last) => sane.unwrap_or(Timestamp(now.0.saturating_sub(7 * DAY))),
@@ -146,12 +150,13 @@ impl Plans {
         else {
             return Some(planned);
         };
-        // each try that comes to its end is a point: not so many of those
+        // Each retry that runs to completion creates a restore point, so those retries are less
+        // frequent.
         let pause = if failure.point.is_some() || state.foreign { 4 * HOUR } else { AGAIN };
         Some(Timestamp(failure.ended.0 + pause))
     }
 
-    /// What a plan has to do now.
+    /// Returns the job that the plan must run now, if any.
     pub(crate) fn due(&self, plan: &Plan, state: &State) -> Option<Job> {
         let now = self.env.clock.now();
         if let Some(job) = self.asked(plan.id, state).first() {
@@ -161,7 +166,8 @@ impl Plans {
         if mends || self.next(plan, state).is_some_and(|next| next <= now) {
             return Some(Job::Backup);
         }
-        // right after a backup, which is at a quiet time; after one that failed, the next night
+        // A restore test runs right after a backup, which is scheduled for a quiet time. A failed
+        // test is repeated the next night.
         let has_run = state.failure().is_none()
             && state.last.as_ref().is_some_and(|last| now.0.abs_diff(last.ended.0) < HOUR);
         let (last, days) = match &state.rehearsal {
@@ -195,7 +201,7 @@ impl Plans {
         }
     }
 
-    /// What needs attention, of all plans.
+    /// Returns the alerts of all plans.
     pub fn troubles(&self) -> Vec<Trouble> {
         self.list().into_iter().flat_map(|plan| plan.troubles).collect()
     }

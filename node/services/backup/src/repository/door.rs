@@ -1,7 +1,9 @@
-//! Who gets into a repository: reading by the passphrase, writing by turns.
+//! Repository access control: the passphrase for reading, and fencing tokens for writing.
 //!
-//! Targets have no locks that outlive a power cut in a known way. So each run takes the next turn, an empty file, and looks whether
-//! that is still the last one before it removes anything and before it writes its point. The last turn also says which cluster writes.
+//! Targets offer no locks with defined behaviour after a power failure. Instead, each run creates
+//! the next fencing token, an empty file, and checks that it is still the newest before deleting
+//! anything and before writing its restore point. The newest token also identifies the cluster that
+//! owns the repository.
 
 use std::sync::Arc;
 
@@ -17,12 +19,11 @@ use crate::{BackupError, Result};
 
 const KEYS: &str = "keys";
 const TURNS: &str = "turns";
-/// Most bytes of a file with a key.
 const KEY_FILE: u64 = 4096;
-/// Most passphrases of different age that are tried: each try costs 64 MiB and time.
+/// The maximum number of wrapped key generations to try. Each attempt costs 64 MiB and CPU time.
 const TRIES: usize = 4;
 
-/// The right to write, until somebody takes a later one.
+/// The right to write to the repository, valid until a later token is acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Turn {
     number: u64,
@@ -43,7 +44,7 @@ impl Turn {
     }
 }
 
-/// The paths of files with keys, and those keys that are whole; the newest first.
+/// Returns the paths of all key files, newest first, each with its wrapped key if that is intact.
 async fn wrapped_keys(place: &dyn Place) -> Result<Vec<(String, Option<Wrapped>)>> {
     let mut all = Vec::new();
     for entry in list(place, KEYS).await? {
@@ -65,13 +66,14 @@ async fn wrapped_keys(place: &dyn Place) -> Result<Vec<(String, Option<Wrapped>)
 }
 
 impl Repository {
-    /// Opens the repository at a place by its passphrase. Needs nothing of the cluster that wrote it, and changes nothing.
+    /// Opens the repository on a target with its passphrase. This needs no state from the cluster
+    /// that wrote the repository, and changes nothing.
     pub async fn open(place: Arc<dyn Place>, passphrase: &str) -> Result<Self> {
         let found = Self::find(place, passphrase).await?;
         found.map(|(repository, _)| repository).ok_or(BackupError::Empty)
     }
 
-    /// `None`: there is none at that place.
+    /// Opens the repository on a target, or returns `None` if the target holds none.
     pub(crate) async fn find(
         place: Arc<dyn Place>,
         passphrase: &str,
@@ -91,15 +93,15 @@ impl Repository {
         Err(BackupError::Passphrase)
     }
 
-    /// A new one; nothing is written yet.
+    /// Creates a repository with a random key, without writing anything yet.
     pub(crate) async fn begin(place: Arc<dyn Place>, passphrase: &str) -> Result<(Self, Wrapped)> {
         let key = Key::random();
         let wrapped = key.wrap(passphrase, 1).await?;
         Ok((Self::new(place, key), wrapped))
     }
 
-    /// The key under the newest passphrase: `known`, unless a later one was set since that was noted. Fails if the place has
-    /// another repository.
+    /// Returns the key wrapped with the newest passphrase: `known`, unless the passphrase has
+    /// changed since. Fails if the target holds a different repository.
     pub(crate) async fn newest_key(&self, known: &Wrapped) -> Result<Wrapped> {
         let files = wrapped_keys(&*self.inner.place).await?;
         let whole: Vec<_> = files.into_iter().filter_map(|(_, wrapped)| wrapped).collect();
@@ -110,7 +112,8 @@ impl Repository {
         }
     }
 
-    /// Sees to it that this is there twice, and nothing under an older passphrase. Returns what had to be written.
+    /// Ensures that the target has two copies of the wrapped key and none under an older
+    /// passphrase. Returns the paths that had to be written.
     pub(crate) async fn keep_key(&self, wrapped: &Wrapped) -> Result<Vec<String>> {
         let (files, ours) = (wrapped_keys(&*self.inner.place).await?, self.inner.key.name());
         let paths = ["a", "b"].map(|copy| format!("{KEYS}/{ours}-{}-{copy}.key", wrapped.number()));
@@ -133,7 +136,7 @@ impl Repository {
         Ok(self.list(TURNS).await?.iter().filter_map(|one| Turn::parse(&one.name)).collect())
     }
 
-    /// Fails if another cluster writes here.
+    /// Fails if another cluster owns the repository.
     pub(crate) async fn is_of(&self, cluster: u128) -> Result<()> {
         match self.turns().await?.into_iter().max() {
             Some(last) if last.cluster != cluster => Err(BackupError::NotOurs),
@@ -141,13 +144,15 @@ impl Repository {
         }
     }
 
-    /// The next turn. From another cluster only `by_force`.
+    /// Acquires the next fencing token. Taking the repository from another cluster requires
+    /// `force`.
     pub(crate) async fn take_turn(&self, cluster: u128, by_force: bool) -> Result<Turn> {
         let last = self.turns().await?.into_iter().max();
         if !by_force && last.is_some_and(|last| last.cluster != cluster) {
             return Err(BackupError::NotOurs);
         }
-        // a run that has looked a moment ago must not get ahead of who takes over
+        // A takeover skips one number, so that a run that has just listed the tokens cannot outrank
+        // it.
         let number = last.map_or(0, |last| last.number) + if by_force { 2 } else { 1 };
         let turn = Turn { number, cluster, luck: rand::random() };
         self.inner.place.put(&turn.path(), Bytes::new()).await?;
@@ -162,7 +167,8 @@ impl Repository {
         }
     }
 
-    /// Removes earlier turns, and what writers that died have left outside of packs.
+    /// Removes older tokens, and temporary files that crashed writers left outside the pack
+    /// folders.
     pub(crate) async fn clear_up(&self, turn: Turn) -> Result<()> {
         for folder in [KEYS, "points", super::DAMAGED, TURNS] {
             for entry in self.list(folder).await? {

@@ -1,5 +1,6 @@
-//! The key of a repository: random, and on the target only wrapped by the passphrase. Each file has a key of its own, made of that
-//! one and the file's path: no file can stand in for another.
+//! Repository keys. The repository key is random and is stored on the target only wrapped with the
+//! passphrase. Each file has its own key, derived from the repository key and the file's path, so
+//! no file can be substituted for another.
 
 use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -8,29 +9,29 @@ use zeroize::Zeroizing;
 
 use crate::{BackupError, Result, file::seal};
 
-/// What a wrapped key begins with.
+/// The magic string at the start of a wrapped key.
 const MAGIC: &[u8; 24] = b"posthouse repository 1\r\n";
-/// What it has in common with later formats.
+/// The part of the magic string that later formats share.
 const FAMILY: &[u8] = b"posthouse repository ";
-/// Bytes that sealing adds.
+/// The number of bytes that encryption adds: the nonce and the tag.
 pub(crate) const SEAL: usize = NONCE_LEN + 16;
-/// Where the parts of a wrapped key begin: its number, the salt, the sealed key, the proof by the key, the sum of all before.
+/// The field offsets in a wrapped key: the generation, the salt, the encrypted key, a MAC by the
+/// repository key, and a checksum of all preceding bytes.
 const NUMBER: usize = MAGIC.len();
 const SALT: usize = NUMBER + 8;
 const KEY: usize = SALT + 16;
 const PROOF: usize = KEY + 32 + SEAL;
 const SUM: usize = PROOF + 32;
-/// Bytes of a wrapped key.
 const WRAPPED: usize = SUM + 32;
 
-/// Opens a repository.
+/// The master key of a repository.
 #[derive(Clone)]
 pub(crate) struct Key(Zeroizing<[u8; 32]>);
 
-/// Opens one file.
+/// The encryption key of one file.
 pub(crate) struct FileKey(LessSafeKey);
 
-/// A key under a passphrase.
+/// A repository key encrypted with a passphrase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Wrapped(Vec<u8>);
 
@@ -51,7 +52,7 @@ impl Key {
         blake3::keyed_hash(&blake3::derive_key(purpose, self.bytes()), of)
     }
 
-    /// Tells repositories apart; no secret.
+    /// Returns a non-secret identifier of the repository.
     pub(crate) fn name(&self) -> String {
         self.derive("posthouse repository name", &[]).to_hex()[..16].to_owned()
     }
@@ -66,7 +67,8 @@ impl Key {
         self.derive("posthouse repository wrapped key", of)
     }
 
-    /// Of two wrapped keys the one with the higher `number` counts.
+    /// Wraps the key with a passphrase. The wrapped key with the highest `generation` takes
+    /// precedence.
     pub(crate) async fn wrap(&self, passphrase: &str, number: u64) -> Result<Wrapped> {
         let salt: [u8; KEY - SALT] = rand::random();
         let mut bytes = [MAGIC.as_slice(), &number.to_be_bytes(), &salt].concat();
@@ -76,7 +78,7 @@ impl Key {
         Ok(Wrapped(bytes))
     }
 
-    /// Whether somebody who had this key has wrapped it so.
+    /// Returns whether `wrapped` was created by a holder of this key.
     pub(crate) fn is_in(&self, wrapped: &Wrapped) -> bool {
         wrapped.0.len() == WRAPPED && self.proof(&wrapped.0[..PROOF]) == wrapped.0[PROOF..SUM]
     }
@@ -88,9 +90,9 @@ async fn stretch(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
 }
 
 impl Wrapped {
-    /// `None`: it is damaged.
+    /// Parses a wrapped key. Returns `None` if it is damaged.
     pub(crate) fn read(bytes: &[u8]) -> Result<Option<Self>> {
-        // later formats end with such a sum too
+        // Later formats also end with this checksum.
         let Some((front, sum)) = bytes.split_last_chunk::<32>() else { return Ok(None) };
         match blake3::hash(front) == *sum && front.starts_with(FAMILY) {
             true if !front.starts_with(MAGIC) => Err(BackupError::Newer),
@@ -107,7 +109,7 @@ impl Wrapped {
         bytes.map_or(0, u64::from_be_bytes)
     }
 
-    /// `None`: that is not its passphrase.
+    /// Decrypts the repository key. Returns `None` if the passphrase is wrong.
     pub(crate) async fn open(&self, passphrase: &str) -> Result<Option<Key>> {
         let (Some(salt), Some(sealed)) = (self.0.get(SALT..KEY), self.0.get(KEY..PROOF)) else {
             return Ok(None);
@@ -118,7 +120,7 @@ impl Wrapped {
 }
 
 impl FileKey {
-    /// Appends [`SEAL`] bytes more than `plain` has.
+    /// Encrypts `plain` and appends the result, which is [`SEAL_OVERHEAD`] bytes longer, to `out`.
     pub(crate) fn seal(&self, plain: &[u8], out: &mut Vec<u8>) -> Result<()> {
         let nonce: [u8; NONCE_LEN] = rand::random();
         out.extend_from_slice(&nonce);
@@ -130,7 +132,7 @@ impl FileKey {
         Ok(())
     }
 
-    /// `None`: it is not what was written.
+    /// Decrypts `sealed`. Returns `None` if authentication fails.
     pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (nonce, rest) = sealed.split_first_chunk()?;
         let mut plain = rest.to_vec();

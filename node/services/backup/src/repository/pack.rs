@@ -1,6 +1,8 @@
-//! Packs: bodies or lists in one file, each sealed by itself behind a table of their hashes and lengths.
+//! The pack format. A pack file holds an index of hashes and lengths, followed by individually
+//! encrypted bodies or manifests.
 //!
-//! Lists name a pack, not a file. A pack is thinned out or mended by writing another file of it, so no list ever has to change.
+//! Manifests refer to a pack id, not to a file. A pack is compacted or repaired by writing a new
+//! file for the same id, so manifests never change.
 
 use std::{collections::HashMap, ops::Range};
 
@@ -11,24 +13,24 @@ use serde::{Deserialize, Serialize};
 use super::keys::{FileKey, Key, SEAL};
 use crate::{BackupError, Result};
 
-/// Folders of packs, by [`Sort`].
+/// The top-level pack folders, indexed by [`PackKind`].
 pub(crate) const FOLDERS: [&str; 2] = ["bodies", "lists"];
-/// Bytes of a line of a table: hash and length.
+/// The size of an index entry, which holds a hash and a length.
 const LINE: usize = 36;
-/// No file of a pack is larger: a full one, and the largest message.
+/// The maximum size of a pack file, which allows for a full pack plus the largest message.
 const LARGEST: u64 = 1 << 30;
 
-/// Something in a pack, with its hash.
+/// A body or manifest with its hash.
 pub(crate) type Blob = (BodyHash, Bytes);
 
-/// What is in a pack.
+/// The kind of blobs that a pack holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sort {
     Bodies = 0,
     Lists = 1,
 }
 
-/// Random, but for the last bit, which is its [`Sort`].
+/// A random pack id whose lowest bit is the [`PackKind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct PackId(pub(crate) u64);
 
@@ -45,7 +47,8 @@ impl PackId {
         format!("{:016x}", self.0)
     }
 
-    /// How many files it has. Lists are small and many points hang on each, so they are there twice.
+    /// Returns the number of copies of the pack. Manifest packs are stored twice because they are
+    /// small and many restore points depend on each.
     pub(crate) fn copies(self) -> usize {
         1 + (self.0 & 1) as usize
     }
@@ -54,28 +57,29 @@ impl PackId {
         format!("{}/{:02x}", FOLDERS[(self.0 & 1) as usize], self.0 >> 56)
     }
 
-    /// Its files, for people.
+    /// Returns a pattern that matches the pack's files, for use in reports.
     pub(crate) fn shown(self) -> String {
         format!("{}/{}-*", self.folder(), self.name())
     }
 }
 
-/// A file of a pack. Its name says all this, so a listing shows one that was cut short.
+/// A file of a pack. All fields are encoded in the file name, so a listing reveals a truncated
+/// file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PackFile {
     pub(crate) pack: PackId,
     salt: u64,
-    /// Bytes of the table.
+    /// The size of the index in bytes.
     pub(crate) table: u64,
-    /// Bytes of it all.
+    /// The size of the whole file in bytes.
     pub(crate) size: u64,
 }
 
-/// Where each thing lies in a file.
+/// The byte range of each blob in a pack file.
 pub(crate) type Table = HashMap<BodyHash, Range<u64>>;
 
 impl PackFile {
-    /// `None`: somebody else's file.
+    /// Parses a file name. Returns `None` if the file is not a pack file.
     pub(crate) fn parse(folder: &str, name: &str) -> Option<Self> {
         let mut parts = name.split('-').map(|part| u64::from_str_radix(part, 16).ok());
         let mut next = || parts.next().flatten();
@@ -89,7 +93,7 @@ impl PackFile {
         format!("{}/{}-{salt:016x}-{table:x}-{size:x}", pack.folder(), pack.name())
     }
 
-    /// A new file of a pack. Blocks.
+    /// Builds and encrypts a new file for a pack. This function blocks.
     pub(crate) fn make(key: &Key, pack: PackId, blobs: &[Blob]) -> Result<(Self, Bytes)> {
         let mut lines = Vec::with_capacity(blobs.len() * LINE);
         for (hash, bytes) in blobs {
@@ -106,7 +110,7 @@ impl PackFile {
     }
 }
 
-/// The table of a file by its first bytes; `None`: it is damaged.
+/// Decrypts and parses the index at the start of a pack file. Returns `None` if it is damaged.
 pub(crate) fn table(key: &FileKey, sealed: &[u8]) -> Option<Table> {
     let mut at = sealed.len() as u64;
     let line = |line: &[u8]| {
@@ -118,7 +122,7 @@ pub(crate) fn table(key: &FileKey, sealed: &[u8]) -> Option<Table> {
     key.open(sealed)?.chunks(LINE).map(line).collect()
 }
 
-/// The name of some bytes.
+/// Returns the content hash that identifies a blob.
 pub(crate) fn hash_of(bytes: &[u8]) -> BodyHash {
     BodyHash(*blake3::hash(bytes).as_bytes())
 }

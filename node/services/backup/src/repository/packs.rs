@@ -1,4 +1,4 @@
-//! Reading and writing the packs of a repository.
+//! Reads and writes the packs of a repository.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -17,32 +17,33 @@ use super::{
 };
 use crate::{Result, blocking};
 
-/// Requests to the target at the same time.
+/// The maximum number of concurrent requests to the target.
 pub(crate) const AT_ONCE: usize = 8;
-/// What lies no farther apart in a file is read by one request.
+/// Blobs that are at most this many bytes apart in a file are read with one request.
 const NEAR: u64 = 128 << 10;
-/// Lines of tables that are kept in memory, some 60 bytes each.
+/// The maximum number of cached index entries. Each takes about 60 bytes.
 const LINES: usize = 400_000;
 
-/// What need not be asked again.
+/// Cached listings and pack indexes.
 #[derive(Default)]
 pub(super) struct Memory {
     folders: HashMap<String, Arc<Vec<PackFile>>>,
     tables: HashMap<PackFile, Arc<Table>>,
     lines: usize,
-    /// Packs in which something was not as it was written.
+    /// The packs in which damage was found.
     pub(super) damaged: BTreeSet<PackId>,
-    /// During a rehearsal: where things begin that were read and found whole.
+    /// The offsets of the blobs that have been read and verified. They are tracked only during a
+    /// restore test.
     seen: Option<HashMap<PackFile, Vec<u32>>>,
 }
 
-/// The files of packs that a target has.
+/// The pack files on a target.
 #[derive(Default)]
 pub(crate) struct Inventory {
     pub(crate) packs: BTreeMap<PackId, Vec<PackFile>>,
-    /// Packs with a file of another length than it was written with.
+    /// The packs with a file whose size differs from the size in its name.
     pub(crate) misshapen: BTreeSet<PackId>,
-    /// What a writer left that died.
+    /// The temporary files that crashed writers left behind.
     pub(crate) unfinished: Vec<String>,
 }
 
@@ -81,7 +82,7 @@ impl Repository {
         Ok(inventory)
     }
 
-    /// The files of a pack; `anew`: not from memory.
+    /// Returns the files of a pack. `refresh` bypasses the listing cache.
     pub(crate) async fn files_of(&self, pack: PackId, anew: bool) -> Result<Vec<PackFile>> {
         let folder = pack.folder();
         let known = self.inner.memory.lock().folders.get(&folder).filter(|_| !anew).cloned();
@@ -98,7 +99,8 @@ impl Repository {
         Ok(all.iter().filter(|file| file.pack == pack).copied().collect())
     }
 
-    /// `None`: the file is gone, or the disk under it does not give this.
+    /// Reads a byte range. Returns `None` if the file is missing or the target fails to read the
+    /// range.
     async fn range(&self, file: PackFile, range: Range<u64>) -> Result<Option<Bytes>> {
         let path = file.path();
         match self.inner.place.read_range(&path, range.start, range.end - range.start).await {
@@ -117,7 +119,7 @@ impl Repository {
         self.inner.memory.lock().damaged.insert(pack);
     }
 
-    /// `None`: it is gone or damaged.
+    /// Returns the index of a pack file, or `None` if the file is missing or damaged.
     pub(crate) async fn table(&self, file: PackFile) -> Result<Option<Arc<Table>>> {
         if let Some(table) = self.inner.memory.lock().tables.get(&file) {
             return Ok(Some(table.clone()));
@@ -136,7 +138,7 @@ impl Repository {
         Ok(Some(table))
     }
 
-    /// Those of these things of a file that are whole.
+    /// Reads the requested blobs from a file and returns the intact ones.
     async fn read_from(
         &self,
         file: PackFile,
@@ -172,7 +174,7 @@ impl Repository {
         Ok(found)
     }
 
-    /// All of a file that is whole, and whether that is all of it.
+    /// Returns all intact blobs of a file, and whether every blob was intact.
     pub(crate) async fn read_all(&self, file: PackFile) -> Result<(Vec<Blob>, bool)> {
         self.inner.memory.lock().tables.remove(&file);
         let Some(table) = self.table(file).await? else { return Ok((Vec::new(), false)) };
@@ -182,14 +184,14 @@ impl Repository {
         Ok((whole, is_all))
     }
 
-    /// What was asked for, from whichever files of the pack have it.
+    /// Reads the requested blobs from whichever files of the pack contain them.
     async fn read_pack(
         &self,
         pack: PackId,
         mut wanted: HashSet<BodyHash>,
     ) -> Result<Vec<(Address, Bytes)>> {
         let (mut found, mut tried) = (Vec::new(), HashSet::new());
-        // a pack may have got another file since the folder was listed
+        // The pack may have gained a file since its folder was listed.
         for anew in [false, true] {
             for file in self.files_of(pack, anew).await? {
                 if !tried.insert(file) {
@@ -211,8 +213,9 @@ impl Repository {
         Ok(found)
     }
 
-    /// Many bodies with few requests, each compared with its hash. Those that are missing or damaged are left out. All are in memory at
-    /// once: ask for some megabytes at a time.
+    /// Reads many bodies with few requests and verifies their hashes. Missing and damaged bodies
+    /// are omitted. All bodies are held in memory, so callers should request only a few megabytes
+    /// at a time.
     pub async fn bodies(&self, addresses: &[Address]) -> Result<HashMap<Address, Bytes>> {
         let mut packs: BTreeMap<PackId, HashSet<BodyHash>> = BTreeMap::new();
         for address in addresses {
@@ -224,7 +227,7 @@ impl Repository {
         Ok(found.into_iter().flatten().collect())
     }
 
-    /// Writes new files of a pack, and reads them back.
+    /// Writes new files for a pack and verifies them by reading them back.
     pub(crate) async fn write_pack(&self, pack: PackId, blobs: Vec<Blob>) -> Result<Vec<PackFile>> {
         let (blobs, mut files) = (Arc::new(blobs), Vec::new());
         for _ in 0..pack.copies() {
@@ -236,18 +239,18 @@ impl Repository {
         Ok(files)
     }
 
-    /// What was read of packs earlier may not be true any more.
+    /// Discards the cached listings and indexes, which may be stale.
     pub(crate) fn forget_packs(&self) {
         let mut memory = self.inner.memory.lock();
         *memory = Memory { damaged: std::mem::take(&mut memory.damaged), ..Memory::default() };
     }
 
-    /// From now on it is remembered what was read, for [`Self::read_the_rest`].
+    /// Starts tracking which blobs are read, for [`Self::verify_unread`].
     pub(crate) fn begin_to_count(&self) {
         self.inner.memory.lock().seen = Some(HashMap::new());
     }
 
-    /// Reads what was not read of a file yet; damage is noted.
+    /// Reads the blobs of a file that have not been read yet, and records any damage.
     pub(crate) async fn read_the_rest(&self, file: PackFile) -> Result<()> {
         let Some(table) = self.table(file).await? else { return Ok(()) };
         let take = || self.inner.memory.lock().seen.as_mut().and_then(|seen| seen.remove(&file));

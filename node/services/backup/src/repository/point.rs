@@ -1,4 +1,4 @@
-//! What a restore point has. The order of fields and variants is the format of the files.
+//! The contents of a restore point. The order of fields and variants is part of the file format.
 
 use std::io::{Read, Write};
 
@@ -14,193 +14,190 @@ use utoipa::ToSchema;
 use super::pack::PackId;
 use crate::{BackupError, Result, file::Start};
 
-/// First byte of every list.
+/// The first byte of every manifest.
 const FORMAT: u8 = 1;
-/// Most bytes of a list or a point, unpacked.
+/// The maximum uncompressed size of a manifest or restore point, in bytes.
 pub(crate) const MAX_LIST: u64 = 1 << 30;
 
-/// Where a body or a list lies in a repository.
+/// The location of a body or manifest in a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Address {
     pub(crate) pack: PackId,
     pub(crate) hash: BodyHash,
 }
 
-/// A restore point in short.
+/// Summary of a restore point.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestorePoint)]
 pub struct PointInfo {
-    /// Its number; a later one has a higher one.
+    /// The id of the restore point. Later restore points have higher ids.
     pub id: u64,
-    /// When it was begun, in milliseconds since 1970.
+    /// When the backup started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub at: Timestamp,
-    /// Mailboxes in it.
+    /// The number of mailboxes.
     pub mailboxes: u64,
-    /// Messages, events and contacts in them.
+    /// The number of messages, events and contacts.
     pub messages: u64,
-    /// Bytes of those.
+    /// Their total size in bytes.
     pub bytes: u64,
-    /// Whether everything could be read. If not, some mailboxes are as in the point before, or lack a message.
+    /// Whether all data could be read. If not, some mailboxes are carried over from the previous
+    /// restore point or lack a message.
     pub complete: bool,
 }
 
-/// The whole domain at one time.
+/// A backup of the whole domain at one time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Point {
-    /// In short.
     pub info: PointInfo,
-    /// Its mailboxes.
     pub mailboxes: Vec<SavedMailbox>,
-    /// The cluster that it is of.
+    /// The id of the cluster that wrote the restore point.
     pub(crate) cluster: u128,
     pub(crate) start: Start,
-    /// The file of the directory, in parts.
+    /// The chunks of the directory database.
     pub(crate) directory: Vec<Address>,
-    /// The points before it that were to stay: one that goes before its time is missed.
+    /// The earlier restore points that retention kept (id, time, complete). The list is used to
+    /// detect one that disappears before it expires.
     pub(crate) earlier: Vec<(u64, Timestamp, bool)>,
 }
 
 impl Point {
-    /// One mailbox.
     pub fn mailbox(&self, id: MailboxId) -> Option<&SavedMailbox> {
         self.mailboxes.iter().find(|one| one.id == id)
     }
 
-    /// All that it relies on, ascending.
+    /// Returns all packs that the restore point depends on, in ascending order.
     pub(crate) fn packs(&self) -> Vec<PackId> {
         let of_mailboxes = self.mailboxes.iter().flat_map(|one| one.packs.iter().copied());
         each_once(of_mailboxes.chain(self.directory.iter().map(|part| part.pack)))
     }
 }
 
-/// Whose a mailbox is.
+/// The kind of owner of a mailbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Holder {
-    /// A user's.
     User,
-    /// That of a room or thing.
+    /// A room or equipment.
     Room,
-    /// It was kept when its user was removed.
+    /// A removed user whose mailbox was retained.
     Kept,
-    /// A volume of the archive: comes back only with the whole domain, and is shown to nobody.
+    /// An archive volume, which is restored only with the whole domain and cannot be browsed.
     Archive,
 }
 
-/// What a mailbox was called at the time.
+/// The owner of a mailbox at the time of the backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Whose {
-    /// Of which kind.
     pub holder: Holder,
-    /// Its address; may be empty.
+    /// The email address, which may be empty.
     pub address: String,
-    /// The name that is shown.
+    /// The display name.
     pub name: String,
-    /// Name of its domain; may be empty.
+    /// The domain name, which may be empty.
     pub domain: String,
 }
 
 impl Whose {
-    /// For a report.
+    /// Returns the address, or else the name, for use in reports.
     pub(crate) fn shown(&self) -> &str {
         if self.address.is_empty() { &self.name } else { &self.address }
     }
 }
 
-/// A mailbox in a point.
+/// A mailbox in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedMailbox {
-    /// Its id, which is that of the account.
+    /// The mailbox id, which equals the account id.
     pub id: MailboxId,
-    /// What it was called.
     pub whose: Whose,
-    /// Messages, events and contacts in it.
+    /// The number of messages, events and contacts.
     pub messages: u64,
-    /// Bytes of those.
+    /// The total size of the items in bytes.
     pub bytes: u64,
     pub(crate) state: MailboxState,
-    /// Its [`MailboxList`].
+    /// The address of the [`MailboxManifest`].
     pub(crate) list: Address,
-    /// Hash of what its store said of it; `None` if something was left out.
+    /// A hash of the mailbox and folder state reported by the store, or `None` if any item was
+    /// skipped.
     pub(crate) print: Option<[u8; 32]>,
-    /// All that it relies on, ascending.
+    /// All packs that the mailbox depends on, in ascending order.
     pub(crate) packs: Vec<PackId>,
 }
 
-/// What a mailbox consists of.
+/// The folders and audit log of a mailbox.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct MailboxList {
     pub(crate) folders: Vec<SavedFolder>,
-    /// Who moved and deleted, the oldest first.
+    /// The mailbox audit log, oldest chunk first.
     pub(crate) trail: Vec<TrailPart>,
 }
 
-/// Some rows of a trail.
+/// A run of rows from a mailbox audit log.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TrailPart {
     pub(crate) list: Address,
-    /// Number and time of the last one.
+    /// The number and time of the last row.
     pub(crate) last: (u64, Timestamp),
 }
 
-/// A folder, calendar or address book in a point.
+/// A folder, calendar or address book in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedFolder {
-    /// Name, use and counters. What is left of a removed one is there too: see [`posthouse_store::Folder::is_there`].
+    /// The name, special use and counters. Tombstones of deleted folders are included; see
+    /// [`posthouse_store::Folder::is_present`].
     pub state: FolderState,
-    /// What is said of a calendar or an address book.
+    /// The properties of a calendar or address book.
     pub properties: Vec<Property>,
-    /// Its items, in ascending order of uids.
+    /// The items, in ascending UID order.
     pub pieces: Vec<Piece>,
 }
 
-/// The items of a folder within one span of uids. Points share it as long as none of them changes.
+/// The items of a folder within one UID span. Restore points share a segment as long as none of its
+/// items changes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Piece {
-    /// Which span: see [`Piece::of`].
+    /// The number of the span; see [`FolderSegment::span_of`].
     pub span: u32,
-    /// How many items.
+    /// The number of items.
     pub count: u32,
-    /// Their bytes.
+    /// The total size of the items.
     pub bytes: u64,
     pub(crate) list: Address,
-    /// All that it relies on, ascending.
+    /// All packs that the segment depends on, in ascending order.
     pub(crate) packs: Vec<PackId>,
 }
 
 impl Piece {
-    /// Uids in a span.
     pub const UIDS: u32 = 256;
 
-    /// The span that a uid is in.
+    /// Returns the span that contains a UID.
     pub fn of(uid: Uid) -> u32 {
         uid / Self::UIDS
     }
 }
 
-/// A message, event or contact in a point.
+/// A message, event or contact in a restore point.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedItem {
-    /// Uid, flags, dates, size and hash.
+    /// The UID, flags, dates, size and hash.
     pub item: MovedItem,
-    /// Sender of a message, as `Name <address>`; decoded, and cut if long.
+    /// The sender of a message as `Name <address>`, decoded and truncated.
     pub from: String,
-    /// Subject of a message, title of an event or name of a contact; likewise.
+    /// The subject of a message, title of an event or name of a contact, decoded and truncated.
     pub subject: String,
-    /// Name and facts of what is no mail.
+    /// The name and metadata of an item that is not mail.
     pub object: Option<ObjectRow>,
     pub(crate) email: Option<MovedEmail>,
     pub(crate) pack: PackId,
 }
 
 impl SavedItem {
-    /// Where its bytes lie.
+    /// Returns the address of the item's body.
     pub fn address(&self) -> Address {
         Address { pack: self.pack, hash: self.item.body }
     }
 }
 
-/// Ascending.
 pub(crate) fn each_once(packs: impl Iterator<Item = PackId>) -> Vec<PackId> {
     let mut packs: Vec<_> = packs.collect();
     packs.sort_unstable();
@@ -208,7 +205,7 @@ pub(crate) fn each_once(packs: impl Iterator<Item = PackId>) -> Vec<PackId> {
     packs
 }
 
-/// The bytes of a list: equal for equal lists.
+/// Serialises and compresses a manifest. Equal manifests produce equal bytes.
 pub(crate) fn encode<T: Serialize + ?Sized>(list: &T) -> Result<Bytes> {
     let plain = postcard::to_stdvec(list).map_err(BackupError::storage)?;
     let mut packed = DeflateEncoder::new(vec![FORMAT], Compression::fast());
@@ -216,7 +213,7 @@ pub(crate) fn encode<T: Serialize + ?Sized>(list: &T) -> Result<Bytes> {
     Ok(packed.finish()?.into())
 }
 
-/// The other way. Only for bytes that were authenticated.
+/// Decodes a manifest. The bytes must have been authenticated.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     let Some((&FORMAT, packed)) = bytes.split_first() else { return Err(BackupError::Newer) };
     let mut plain = Vec::new();

@@ -1,4 +1,4 @@
-//! The files of restore points.
+//! Reads and writes the files of restore points.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -18,15 +18,15 @@ use crate::{BackupError, Result};
 const FOLDER: &str = "points";
 const COPIES: [&str; 2] = ["a", "b"];
 
-/// What has to be known of every point to tidy up.
+/// The information about a restore point that pruning needs.
 #[derive(Clone)]
 pub(crate) struct Head {
     pub(crate) info: PointInfo,
-    /// What it relies on, ascending.
+    /// The packs that the restore point depends on, in ascending order.
     pub(crate) packs: Arc<[PackId]>,
 }
 
-/// Points never change.
+/// A cache of restore points, which are immutable.
 #[derive(Default)]
 pub(super) struct Memory {
     heads: HashMap<u64, Head>,
@@ -38,12 +38,12 @@ fn path(id: u64, copy: &str) -> String {
 }
 
 impl Repository {
-    /// The restore points that can be read, the newest first.
+    /// Returns the readable restore points, newest first.
     pub async fn points(&self) -> Result<Vec<PointInfo>> {
         Ok(self.heads().await?.into_iter().rev().map(|head| head.info).collect())
     }
 
-    /// One of them.
+    /// Reads a restore point from whichever copy is intact.
     pub async fn point(&self, id: u64) -> Result<Arc<Point>> {
         let last = self.inner.points.lock().last.clone();
         if let Some(last) = last.filter(|last| last.info.id == id) {
@@ -54,7 +54,7 @@ impl Repository {
             match self.read_point(&path(id, copy)).await {
                 Ok(plain) => return Ok(self.remember(point::decode(&plain)?)),
                 Err(BackupError::NoSuch(_)) => {}
-                // "not now" must never be taken for "never"
+                // A transient target error must never be reported as a permanent loss.
                 Err(_) if matches!(failure, BackupError::Place(_)) => {}
                 Err(error) => failure = error,
             }
@@ -83,12 +83,13 @@ impl Repository {
         }
     }
 
-    /// The numbers of points that have files, and whether both copies are there with one length.
+    /// Returns the ids of the restore points that have files, and whether both copies exist with
+    /// the same size.
     pub(crate) async fn point_files(&self) -> Result<BTreeMap<u64, bool>> {
         let mut sizes: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for entry in self.list(FOLDER).await? {
             let Some((id, copy)) = entry.name.split_once('-') else { continue };
-            // no clock gets beyond that, and a stray file must not use up the numbers
+            // No clock reaches this value, and a stray file must not exhaust the id space.
             if let Some(id) = id.parse().ok().filter(|id| *id < 1 << 48 && COPIES.contains(&copy)) {
                 sizes.entry(id).or_default().push(entry.size);
             }
@@ -99,7 +100,7 @@ impl Repository {
             .collect())
     }
 
-    /// Of the points that can be read, the oldest first.
+    /// Returns the summaries of the readable restore points, oldest first.
     pub(crate) async fn heads(&self) -> Result<Vec<Head>> {
         let files = self.point_files().await?;
         self.inner.points.lock().heads.retain(|id, _| files.contains_key(id));
@@ -125,7 +126,8 @@ impl Repository {
         self.put(path, Bytes::from(sealed)).await.map(|()| size)
     }
 
-    /// With its first file it is there. Returns the bytes that were sent.
+    /// Writes both copies of a restore point and returns the number of bytes sent. The restore
+    /// point exists as soon as the first copy is written.
     pub(crate) async fn write_point(&self, point: Point) -> Result<u64> {
         let (plain, mut sent) = (point::encode(&point)?, 0);
         for copy in COPIES {
@@ -135,7 +137,8 @@ impl Repository {
         Ok(sent)
     }
 
-    /// Reads both copies of a point; returns those that are missing or damaged. With `mend`, one is made anew of the other.
+    /// Reads both copies of a restore point and returns the paths of those that are missing or
+    /// damaged. With `repair`, a bad copy is rewritten from the good one.
     pub(crate) async fn check_point(&self, id: u64, mend: bool) -> Result<Vec<String>> {
         let (mut good, mut bad) = (None, Vec::new());
         for path in COPIES.map(|copy| path(id, copy)) {

@@ -1,4 +1,4 @@
-//! Looking into a restore point.
+//! Browses and searches a restore point.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
@@ -10,18 +10,18 @@ use uuid::Uuid;
 use super::FolderKind;
 use crate::{BackupError, Holder, Point, Repository, Result, SavedFolder, SavedItem, SavedMailbox};
 
-/// A page of the mailboxes of a restore point.
+/// A page of the mailboxes in a restore point.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedMailboxes)]
 pub struct MailboxList {
-    /// Time of the point, in milliseconds since 1970.
+    /// The time of the restore point, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub at: Timestamp,
-    /// All domains that have mailboxes in the point.
+    /// All domains that have mailboxes in the restore point.
     pub domains: Vec<String>,
-    /// This page.
+    /// The mailboxes on this page.
     pub items: Vec<MailboxView>,
-    /// How many there are in all.
+    /// The total number of matching mailboxes.
     pub total: usize,
 }
 
@@ -29,19 +29,19 @@ pub struct MailboxList {
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedMailbox)]
 pub struct MailboxView {
-    /// Its id.
+    /// The mailbox id.
     pub id: Uuid,
-    /// Its address then, or else its name.
+    /// The address at the time of the backup, or the name if there was no address.
     pub address: String,
-    /// The name of its owner.
+    /// The owner's name.
     pub name: String,
-    /// Its domain.
+    /// The domain name.
     pub domain: String,
-    /// Messages, events and contacts in it.
+    /// The number of messages, events and contacts.
     pub messages: u64,
-    /// Bytes of those.
+    /// Their total size in bytes.
     pub bytes: u64,
-    /// It is not there any more: it can only go into another one.
+    /// Whether the mailbox has been deleted. It can then be restored only into another mailbox.
     pub removed: bool,
 }
 
@@ -49,15 +49,15 @@ pub struct MailboxView {
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedFolder)]
 pub struct FolderView {
-    /// What names it in requests.
+    /// The path that identifies the folder in requests.
     pub path: String,
-    /// What people call it.
+    /// The display name.
     pub name: String,
-    /// What is in it.
+    /// The type of items in the folder.
     pub kind: FolderKind,
-    /// How many.
+    /// The number of items.
     pub items: u64,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub bytes: u64,
 }
 
@@ -65,16 +65,16 @@ pub struct FolderView {
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedItem)]
 pub struct ItemView {
-    /// Its number in its folder.
+    /// The item's number (UID) in its folder.
     pub number: u32,
-    /// Sender of a message.
+    /// The sender of a message.
     pub from: String,
-    /// Subject of a message, title of an event or name of a contact.
+    /// The subject of a message, title of an event or name of a contact.
     pub subject: String,
-    /// When it came or was stored, in milliseconds since 1970.
+    /// When the item was received or stored, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub received: Timestamp,
-    /// Its bytes.
+    /// The size in bytes.
     pub size: u32,
 }
 
@@ -89,25 +89,25 @@ impl ItemView {
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedHit)]
 pub struct Hit {
-    /// Path of the folder.
+    /// The path of the folder.
     pub path: String,
-    /// What people call it.
+    /// The display name of the folder.
     pub folder: String,
     /// The item.
     pub item: ItemView,
 }
 
-/// A page of items: by folder, the newest first.
+/// A page of items, grouped by folder, newest first.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedItems)]
 pub struct ItemList {
-    /// This page.
+    /// The items on this page.
     pub items: Vec<Hit>,
-    /// How many there are in all.
+    /// The total number of matching items.
     pub total: usize,
 }
 
-/// A folder of a point that people see.
+/// A user-visible folder in a restore point.
 pub(super) struct Shown {
     pub(super) saved: SavedFolder,
     pub(super) kind: FolderKind,
@@ -124,7 +124,8 @@ impl Shown {
     }
 }
 
-/// By path, so that each comes before those below it.
+/// Returns the user-visible folders of a mailbox, mail folders first, sorted by path so that
+/// parents precede their children.
 pub(super) async fn shown(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<Shown>> {
     let show = |saved: SavedFolder| {
         let folder = &saved.state.folder;
@@ -142,26 +143,28 @@ pub(super) async fn shown(repository: &Repository, mailbox: &SavedMailbox) -> Re
     Ok(all)
 }
 
-/// The archive is read only by those who have the right, and nobody changes it.
+/// Returns all mailboxes except archive volumes, which need a separate right to read and must not
+/// be modified.
 pub(super) fn offered(point: &Point) -> impl Iterator<Item = &SavedMailbox> {
     point.mailboxes.iter().filter(|one| one.whose.holder != Holder::Archive)
 }
 
-/// What a mailbox was called.
+/// Returns the address of a mailbox at the time of the backup, falling back to its name or id.
 pub fn called(mailbox: &SavedMailbox) -> String {
     let names = [&mailbox.whose.address, &mailbox.whose.name];
     let name = names.into_iter().find(|name| !name.is_empty());
     name.cloned().unwrap_or_else(|| mailbox.id.0.to_string())
 }
 
-/// One mailbox of a point.
+/// Looks up a browsable mailbox in a restore point.
 pub fn mailbox(point: &Point, id: Uuid) -> Result<&SavedMailbox> {
     offered(point)
         .find(|one| one.id.0 == id)
         .ok_or(BackupError::NoSuch("mailbox in this restore point"))
 }
 
-/// Whether each word is in one of the texts, without case.
+/// Returns a predicate that tests whether every search word occurs in one of the texts, ignoring
+/// case.
 fn matcher(search: &str) -> impl Fn([&str; 2]) -> bool + use<> {
     let words: Vec<_> = search.split_whitespace().take(16).map(str::to_lowercase).collect();
     move |texts| {
@@ -170,7 +173,7 @@ fn matcher(search: &str) -> impl Fn([&str; 2]) -> bool + use<> {
     }
 }
 
-/// The mailboxes whose address or name has these words, by address.
+/// Returns the mailboxes whose address or name contains the search words, sorted by address.
 pub fn mailboxes(
     directory: &Directory,
     point: &Point,
@@ -198,7 +201,7 @@ pub fn mailboxes(
     MailboxList { at: point.info.at, domains, items, total: all.len() }
 }
 
-/// The folders of a mailbox, those of mail first.
+/// Returns the folders of a mailbox, mail folders first.
 pub async fn folders(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<FolderView>> {
     let view = |one: &Shown| FolderView {
         path: one.path().to_owned(),
@@ -210,7 +213,8 @@ pub async fn folders(repository: &Repository, mailbox: &SavedMailbox) -> Result<
     Ok(shown(repository, mailbox).await?.iter().map(view).collect())
 }
 
-/// The items of one folder, or of all, whose sender or subject has these words.
+/// Returns the items of one folder, or of all folders, whose sender or subject contains the search
+/// words.
 pub async fn items(
     repository: &Repository,
     mailbox: &SavedMailbox,

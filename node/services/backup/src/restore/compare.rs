@@ -1,4 +1,4 @@
-//! A folder of then beside a folder of now.
+//! Compares a folder in a restore point with the live folder.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -8,7 +8,7 @@ use posthouse_store::{BodyHash, Flags, ModSeq, Uid};
 use super::Way;
 use crate::SavedItem;
 
-/// A message, event or contact that a folder has now.
+/// A message, event or contact in a live folder.
 #[derive(Clone, Debug)]
 pub(super) struct Here {
     pub(super) uid: Uid,
@@ -17,20 +17,20 @@ pub(super) struct Here {
     pub(super) received: Timestamp,
     pub(super) size: u32,
     pub(super) body: BodyHash,
-    /// Name and UID of what is no mail.
+    /// The name and UID of an item that is not mail.
     pub(super) object: Option<(String, String)>,
 }
 
-/// What is to be done about an item of then.
+/// The action required for a saved item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     Same,
     Add,
-    /// The item at this place of [`Both::here`] becomes as it was.
+    /// The item at this index of [`FolderDiff::live`] is reverted to the saved version.
     Change(usize),
 }
 
-/// What makes two items the same one.
+/// The identity by which saved and live items are matched.
 #[derive(PartialEq, Eq, Hash)]
 enum Key<'a> {
     Message(BodyHash, u64),
@@ -56,16 +56,18 @@ fn key(saved: &SavedItem) -> Key<'_> {
 pub(super) struct Both {
     pub(super) saved: Vec<SavedItem>,
     pub(super) here: Vec<Here>,
-    /// One for each of `saved`.
+    /// One action for each element of `saved`.
     pub(super) fates: Vec<Fate>,
-    /// For each of `here`, whether it has to go.
+    /// Whether each element of `live` must be removed.
     goes: Vec<bool>,
 }
 
 impl Both {
-    /// Both ascend by uid. Nothing that has changed after `mark` is changed or removed; nothing is removed unless `saved` is the whole
-    /// folder. A message that was there twice is there twice afterwards, and the earlier one counts as back first: work that is taken
-    /// up again finds the same ones missing.
+    /// Matches saved items with live items. Both lists must be in ascending UID order.
+    ///
+    /// Items that changed after `watermark` are neither modified nor removed, and nothing is
+    /// removed unless `saved` is the whole folder. Duplicate messages are restored as duplicates.
+    /// The earlier duplicate is matched first, so a resumed job finds the same items missing.
     pub(super) fn of(
         saved: Vec<SavedItem>,
         here: Vec<Here>,
@@ -73,7 +75,7 @@ impl Both {
         mark: ModSeq,
     ) -> Self {
         let mut taken = vec![false; here.len()];
-        // the very same item first, so that twins keep their own flags
+        // Items are matched by UID first, so that duplicates keep their own flags.
         let itself = |one: &SavedItem| {
             let at = here.binary_search_by_key(&one.item.uid, |here| here.uid).ok()?;
             here.get(at).filter(|here| here.modseq <= mark && here.key() == key(one))?;
@@ -107,7 +109,7 @@ impl Both {
         Self { saved, here, fates, goes }
     }
 
-    /// What goes to the bin.
+    /// Returns the live items that are to be moved to recoverable items.
     pub(super) fn extra(&self) -> impl Iterator<Item = &Here> {
         self.here.iter().zip(&self.goes).filter(|(_, goes)| **goes).map(|(here, _)| here)
     }

@@ -1,5 +1,6 @@
-//! Restores as the directory has them. Each has several ephemerals, so that nobody overwrites what somebody else has said: the state
-//! follows from which of them are there.
+//! Stores restore jobs in the directory. Each job consists of several ephemerals, so that
+//! concurrent writers cannot overwrite each other. The job's state is derived from which of them
+//! exist.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusal, Directory};
@@ -12,24 +13,24 @@ use crate::{BackupError, Result};
 
 pub(super) const SPACE: &str = "restore";
 const DAY: u64 = 24 * 3600 * 1000;
-/// Marks in one ephemeral.
 const MARKS: usize = 2000;
 
-/// What was asked for.
+/// A restore request as stored in the directory.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Job {
     pub(super) id: Uuid,
     pub(super) order: Order,
-    /// Time of the point.
+    /// The time of the restore point.
     pub(super) at: Timestamp,
     pub(super) asked: Timestamp,
     pub(super) what: String,
-    /// A cluster that was made of a backup does not go on with the jobs in it.
+    /// The cluster that created the job. A cluster restored from a backup does not resume the jobs
+    /// in that backup.
     pub(super) cluster: Option<u128>,
 }
 
 impl Job {
-    /// For the audit log.
+    /// Describes the job for the audit log.
     pub(super) fn shown(&self) -> String {
         let way = match self.order.way {
             Way::Beside => "beside what is there",
@@ -40,36 +41,37 @@ impl Job {
     }
 }
 
-/// A step of the work, in the order in which they are done: mailbox, whether it removes, folder, portion.
+/// A step of a restore, ordered by execution: mailbox, removal phase, folder and batch.
 pub(super) type Step = (u32, bool, u64, u32);
 
-/// How far the work is. A step is noted before it is done: whoever goes on does that one again without counting it.
+/// The progress of a job. A step is recorded before it is executed, and a node that resumes the job
+/// repeats that step without counting it again.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Progress {
     pub(super) step: Option<Step>,
-    /// What that step has added to the report.
+    /// The counts that the current step added to the report.
     pub(super) last: Counts,
-    /// The last mailbox of which a folder did not come back: nothing is removed from it.
+    /// The last mailbox in which a folder failed to restore. Nothing is removed from that mailbox.
     pub(super) spared: Option<u32>,
     pub(super) report: Report,
 }
 
 #[derive(Clone, Copy)]
 pub(super) enum Part {
-    /// [`Job`].
+    /// The [`RestoreJob`].
     Job,
-    /// [`Progress`] of the preview.
+    /// The [`RestoreProgress`] of the preview.
     Looking,
-    /// Its [`Report`].
+    /// The [`RestoreReport`] of the finished preview.
     Preview,
-    /// Who has started it.
+    /// The actor who started the restore.
     Started,
-    /// [`Progress`].
+    /// The [`RestoreProgress`] of the restore.
     Working,
-    /// The [`Report`] of its end.
+    /// The final [`RestoreReport`].
     End,
     Cancelled,
-    /// For each mailbox its last change before the preview, in pieces.
+    /// One chunk of the watermarks: the highest modseq of each mailbox before the preview.
     Marks(u32),
 }
 
@@ -88,7 +90,8 @@ impl Part {
         [id.as_bytes().as_slice(), &number.to_be_bytes()].concat()
     }
 
-    /// The parts outlast their job, so that one that has ended never looks open. A job is written anew when it starts.
+    /// Returns the record's lifetime. The other records outlive the job record, so that a finished
+    /// job never appears active. The job record is rewritten when the restore starts.
     fn days(self) -> u64 {
         if matches!(self, Self::Job) { 30 } else { 61 }
     }
@@ -114,7 +117,7 @@ impl Jobs<'_> {
         all.filter_map(|(key, _)| self.job(Uuid::from_slice(&key).ok()?)).collect()
     }
 
-    /// Whether a node has to work on it; reads no report.
+    /// Returns whether the job needs work, without reading any report.
     pub(super) fn is_open(&self, id: Uuid) -> bool {
         let has = |part| self.has(id, part);
         !has(Part::End) && !has(Part::Cancelled) && (has(Part::Started) || !has(Part::Preview))
@@ -134,7 +137,7 @@ impl Jobs<'_> {
 
     pub(super) fn view(&self, job: &Job) -> RestoreView {
         let Job { id, order, at, asked, what, .. } = job.clone();
-        // first: the reports are at least as new as the state
+        // The state is read first, so that the reports are at least as recent as the state.
         let state = self.state(id);
         let report = |whole, so_far| {
             self.get(id, whole).or_else(|| self.get(id, so_far).map(|one: Progress| one.report))
@@ -144,13 +147,14 @@ impl Jobs<'_> {
         RestoreView { id, order, what, at, asked, state, preview, report }
     }
 
-    /// In the order of the job's mailboxes; `None` for one that was not there.
+    /// Returns the watermarks in the order of the job's mailboxes, with `None` for a mailbox that
+    /// did not exist.
     pub(super) fn marks(&self, id: Uuid) -> Vec<Option<ModSeq>> {
         let piece = |piece| self.get::<Vec<Option<ModSeq>>>(id, Part::Marks(piece));
         (0..).map_while(piece).flatten().collect()
     }
 
-    /// The first ones that were noted stay.
+    /// Saves the watermarks unless they have already been saved.
     pub(super) async fn note_marks(&self, id: Uuid, marks: &[Option<ModSeq>]) -> Result<()> {
         for (piece, marks) in (0..).zip(marks.chunks(MARKS)) {
             self.put_once(id, Part::Marks(piece), &marks).await?;
@@ -180,7 +184,7 @@ impl Jobs<'_> {
         self.propose(system(), self.change(id, part, value, false)?).await
     }
 
-    /// Without effect if it is there.
+    /// Writes a record unless it already exists.
     pub(super) async fn put_once(
         &self,
         id: Uuid,
@@ -190,7 +194,7 @@ impl Jobs<'_> {
         self.propose(system(), self.change(id, part, value, true)?).await
     }
 
-    /// With a line in the audit log. Only a job is written twice.
+    /// Writes a record together with an audit log entry. Only the job record can be overwritten.
     pub(super) async fn put_audited(
         &self,
         id: Uuid,

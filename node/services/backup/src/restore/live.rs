@@ -1,4 +1,4 @@
-//! The mailbox that something is restored into.
+//! Access to the live mailbox that a restore writes to.
 
 use bytes::Bytes;
 use posthouse_store::{
@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::{Counts, FolderKind, Halt, browse::ItemView, compare::Here};
 
-/// A folder, calendar or address book that is there now.
+/// A folder, calendar or address book in the live mailbox.
 #[derive(Clone)]
 pub(super) struct LiveFolder {
     pub(super) id: FolderId,
@@ -31,12 +31,12 @@ fn strange() -> Halt {
     Halt::Later("a store gave an answer of another kind".into())
 }
 
-/// The path of a calendar or an address book, as stores and restore points have it.
+/// Returns the path of a calendar or address book, as used by stores and restore points.
 pub(super) fn object_path(kind: FolderKind, slug: &str) -> String {
     format!("/{}/{slug}", if kind == FolderKind::Contacts { "card" } else { "cal" })
 }
 
-/// What was refused is not to be had by asking again.
+/// Classifies a store's refusal by whether it is transient or fails the folder or the mailbox.
 fn halt(refusal: Refusal) -> Halt {
     match refusal {
         Refusal::NoSuchMailbox(_) => Halt::Mailbox("there is no such mailbox now".into()),
@@ -46,7 +46,8 @@ fn halt(refusal: Refusal) -> Halt {
     }
 }
 
-/// Refusals that say that it is as it should be, or that somebody has decided otherwise meanwhile, are answers.
+/// Converts a store result. Refusals that indicate that the desired state already holds, or that a
+/// concurrent change took precedence, are treated as normal responses.
 fn answer(answer: Result<Response, StoreError>) -> Result<Response, Halt> {
     use Refusal::{Changed, FolderExists, NotFound, SameIdent};
     match answer {
@@ -69,7 +70,7 @@ impl<'a> Live<'a> {
         answer(self.stores.request(request).await)
     }
 
-    /// For what must take effect once, though two nodes ask for it.
+    /// Sends an idempotent request, which takes effect once even if two nodes send it.
     pub(super) async fn call(&self, call: Call) -> Result<Response, Halt> {
         answer(self.stores.call(call).await)
     }
@@ -78,7 +79,7 @@ impl<'a> Live<'a> {
         self.ask(Request::ChangeObjects { mailbox: self.mailbox, change }).await
     }
 
-    /// All but the bin.
+    /// Returns all folders except the recovery folders.
     pub(super) async fn folders(&self) -> Result<Vec<LiveFolder>, Halt> {
         let mailbox = self.mailbox;
         let (Response::Folders(mail), Response::ObjectFolders(others)) = (
@@ -105,12 +106,12 @@ impl<'a> Live<'a> {
         Ok(mail.chain(others).collect())
     }
 
-    /// Whatever comes or changes from now on has a higher modseq.
+    /// Returns the highest modseq. Any later addition or change gets a higher one.
     pub(super) async fn mark(&self) -> Result<ModSeq, Halt> {
         Ok(self.folders().await?.iter().map(|one| one.modseq).max().unwrap_or(0))
     }
 
-    /// What is in a folder, ascending by uid.
+    /// Returns the items of a folder in ascending UID order.
     pub(super) async fn items(&self, of: &LiveFolder) -> Result<Vec<Here>, Halt> {
         if of.kind != FolderKind::Mail {
             return self.objects(of.id).await;
@@ -163,7 +164,7 @@ impl<'a> Live<'a> {
         }
     }
 
-    /// `None` unless the mailbox has these bytes somewhere.
+    /// Returns a body if any item in the mailbox has it.
     pub(super) async fn body(&self, body: BodyHash) -> Result<Option<Bytes>, Halt> {
         match self.ask(Request::Body { mailbox: self.mailbox, body }).await {
             Ok(Response::Body(bytes)) => Ok(Some(bytes)),
@@ -178,7 +179,8 @@ impl<'a> Live<'a> {
         Ok(ItemView { number: here.uid, from, subject, received: here.received, size: here.size })
     }
 
-    /// Says in words if there is no room for this. Nothing is removed before all is back, so what goes to the bin makes no room.
+    /// Returns an error message if the incoming items would exceed the quota. Removals free no
+    /// space for this purpose, because they happen only after everything has been restored.
     pub(super) async fn lacks_room(&self, coming: &Counts) -> Result<Option<String>, Halt> {
         let request = Request::Quota { mailbox: self.mailbox };
         let Response::Quota { usage, quota } = self.ask(request).await? else {
@@ -196,7 +198,7 @@ impl<'a> Live<'a> {
     }
 }
 
-/// The same for whoever asks about this portion.
+/// Derives a request id for a batch that is the same on every node.
 pub(super) fn request_id(job: Uuid, mailbox: MailboxId, folder: u64, portion: u32) -> RequestId {
     let mut hasher = blake3::Hasher::new();
     hasher.update(job.as_bytes()).update(mailbox.0.as_bytes());

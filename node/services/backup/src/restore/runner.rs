@@ -1,4 +1,4 @@
-//! Who works on restores: the leader of the domain group, on a few at a time.
+//! Runs restore jobs on the leader of the domain group, a few at a time.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -18,21 +18,22 @@ use super::{
 };
 use crate::BackupError;
 
-/// Jobs at the same time: a message need not wait for a domain.
+/// Several jobs run concurrently, so that restoring one message need not wait for a whole domain.
 const AT_ONCE: usize = 4;
-/// Pause between looks at who leads, and before what did not work is tried again.
+/// The interval between leadership checks, and the initial retry delay.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The pause grows to this while a job does not get on.
+/// The limit of the exponential backoff for a job that keeps failing.
 const LONGEST: Duration = Duration::from_secs(16);
 
 pub(super) struct Runner {
     pub(super) restores: Restores,
     node: NodeId,
-    /// Two jobs that filled one mailbox at the same time would each bring what it lacks.
+    /// Striped per-mailbox locks. Two concurrent jobs on one mailbox would each restore the missing
+    /// items.
     turns: [Mutex<()>; 64],
 }
 
-/// Works on restores whenever this node leads, until it is dropped.
+/// Runs restore jobs whenever this node is the leader, until the future is dropped.
 pub async fn run(restores: Restores, node: u64) {
     let mut updates = restores.directory.updates();
     let turns = std::array::from_fn(|_| Mutex::new(()));
@@ -85,7 +86,8 @@ impl Runner {
         self.turns.get((mailbox.as_u128() % self.turns.len() as u128) as usize)
     }
 
-    /// Makes the preview of a job, or does it; returns when that is over or no longer this node's business.
+    /// Runs the preview or the restore of a job. Returns when it has finished or this node is not
+    /// responsible for it any more.
     async fn attend(&self, job: &Job) {
         let clock = &self.restores.directory.environment().clock;
         let (mut work, mut pause) = (Work::new(self, job), PAUSE);
@@ -110,7 +112,7 @@ impl Runner {
         let report = match opened.await {
             Ok((repository, point)) => {
                 let report = work.all(&repository, &point).await?;
-                // the next backup mends it; a place that cannot be written to is no reason to fail
+                // The next backup repairs the damage. A read-only target must not fail the restore.
                 let _ = repository.report_damage().await;
                 report
             }

@@ -1,4 +1,4 @@
-//! What an order means: which mailboxes, and which folder of then goes into which folder of now.
+//! Resolves a restore request: selects the mailboxes and maps each saved folder to a live folder.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{BackupError, Piece, Point, Repository, SavedItem, SavedMailbox};
 
-/// Those that an order is about, always in the same order.
+/// Returns the mailboxes that a request selects, in a stable order.
 pub(super) fn mailboxes<'a>(point: &'a Point, order: &Order) -> Vec<&'a SavedMailbox> {
     let is_meant = |one: &&SavedMailbox| match &order.domain {
         Some(domain) => one.whose.domain.eq_ignore_ascii_case(domain),
@@ -25,31 +25,31 @@ pub(super) fn mailboxes<'a>(point: &'a Point, order: &Order) -> Vec<&'a SavedMai
     browse::offered(point).filter(is_meant).collect()
 }
 
-/// One mailbox of a point, and where it goes.
+/// A saved mailbox and the mailbox that it is restored into.
 pub(super) struct Target<'a> {
     order: &'a Order,
     pub(super) saved: &'a SavedMailbox,
     pub(super) mailbox: Uuid,
     pub(super) address: String,
-    /// What is restored beside is called after this.
+    /// The name used for the new folders in `Beside` mode.
     label: String,
     is_public: bool,
 }
 
-/// A folder of then, one of now, or both.
+/// A saved folder, a live folder, or a matching pair of both.
 pub(super) struct Pair {
-    /// Where it is, or will be.
+    /// The path in the destination mailbox.
     pub(super) path: String,
     pub(super) name: String,
     pub(super) kind: FolderKind,
-    /// What it is for, if it has to be made.
+    /// The special use to assign if the folder has to be created.
     pub(super) purpose: FolderUse,
     pub(super) saved: Option<Shown>,
     pub(super) here: Option<LiveFolder>,
 }
 
 impl<'a> Target<'a> {
-    /// The error says why it cannot go there.
+    /// Resolves the destination mailbox. The error explains why it cannot be used.
     pub(super) fn of(
         directory: &Directory,
         order: &'a Order,
@@ -92,7 +92,7 @@ impl<'a> Target<'a> {
         })
     }
 
-    /// In words; an error if the point does not have it.
+    /// Describes what the request restores. Fails if the restore point does not contain it.
     pub(super) async fn describe(&self, repository: &Repository) -> crate::Result<String> {
         let whose = browse::called(self.saved);
         let mut what = format!("the mailbox of {whose}");
@@ -120,7 +120,7 @@ impl<'a> Target<'a> {
         path.strip_prefix(top.as_str()).is_some_and(|rest| rest.is_empty() || is_below(rest))
     }
 
-    /// Path and name of a folder in the mailbox that it goes into.
+    /// Returns the path and name of a folder in the destination mailbox.
     fn place(&self, folder: &Shown) -> (String, String) {
         let (path, label) = (folder.path(), &self.label);
         if self.order.way != Way::Beside {
@@ -128,11 +128,12 @@ impl<'a> Target<'a> {
         }
         if folder.kind != FolderKind::Mail {
             let hash = blake3::hash(format!("{label}\0{}\0{path}", self.saved.id.0).as_bytes());
-            // last in the alphabet: an answer to an invitation goes to the first calendar that has the event
+            // The slug sorts last because an invitation reply is applied to the first calendar that
+            // contains the event.
             let slug = format!("zz-restored-{:.12}", hash.to_hex().as_str());
             return (object_path(folder.kind, &slug), format!("{} ({label})", folder.name));
         }
-        // people see only what is below the top of public folders
+        // Users see only the folders below the public folder root.
         let path = match self.is_public {
             true => {
                 let below = path.strip_prefix(&format!("{PUBLIC_FOLDERS}/")).unwrap_or(path);
@@ -143,7 +144,8 @@ impl<'a> Target<'a> {
         (path.clone(), path)
     }
 
-    /// The folders of then in the order of their paths; then, where things are replaced, those that were made since.
+    /// Returns the saved folders in path order. In `Replace` mode, the folders created since the
+    /// backup follow.
     pub(super) async fn pairs(
         &self,
         repository: &Repository,
@@ -177,7 +179,7 @@ impl<'a> Target<'a> {
         Ok(pairs)
     }
 
-    /// Whether what a folder did not have then goes to the bin.
+    /// Returns whether items that are absent from the saved folder are moved to recoverable items.
     pub(super) fn removes(&self) -> bool {
         self.order.way == Way::Replace && self.order.items.is_empty()
     }

@@ -1,5 +1,5 @@
-//! Restores over a real store, directory and repository.
-#![allow(clippy::unwrap_used)] // a test fails by panicking
+//! Tests restores against a real store, directory and repository.
+#![allow(clippy::unwrap_used)] // A test fails by panicking.
 
 mod faults;
 mod mail;
@@ -21,7 +21,7 @@ struct Lab {
     anna: MailboxId,
 }
 
-/// Folder, bytes, flags and date.
+/// The folder, body, flags and date of an item.
 type Seen = (String, Bytes, (u8, Vec<String>), u64);
 
 fn new_item(subject: &str) -> NewItem {
@@ -35,7 +35,7 @@ fn new_item(subject: &str) -> NewItem {
     }
 }
 
-/// Added, changed, removed.
+/// Returns the numbers of added, changed and removed items.
 fn deeds(report: &Option<Report>) -> [u64; 3] {
     let counts = report.as_ref().unwrap().counts;
     [counts.added, counts.changed, counts.removed]
@@ -54,7 +54,7 @@ impl Lab {
         Live::new(&self.restores.stores, mailbox.0)
     }
 
-    /// Past the bin, so that only a restore puts anything there.
+    /// Sends a request that bypasses recoverable items, so that only a restore adds any.
     async fn ask(&self, request: Request) -> Response {
         self.world.parts.stores.request(request).await.unwrap()
     }
@@ -84,7 +84,7 @@ impl Lab {
             .await;
     }
 
-    /// All of a mailbox, sorted. Objects have no date.
+    /// Returns all items of a mailbox, sorted. Objects have no date.
     async fn seen(&self, mailbox: MailboxId) -> Vec<Seen> {
         let (live, mut all) = (self.live(mailbox), Vec::new());
         for folder in live.folders().await.unwrap() {
@@ -103,7 +103,7 @@ impl Lab {
         all
     }
 
-    /// What is in the bin, sorted.
+    /// Returns the sorted body hashes of the recoverable items.
     async fn binned(&self) -> Vec<BodyHash> {
         let all = (Pick::default(), String::new());
         let page = self.restores.stores.binned(self.anna, all, None, 100).await.unwrap();
@@ -117,7 +117,7 @@ impl Lab {
         Order { plan, point, mailbox, folder, way, ..Order::default() }
     }
 
-    /// Lets a runner work until this holds, and drops it wherever it is then.
+    /// Runs a runner until the condition holds, then drops it in mid-operation.
     async fn until(&self, id: Uuid, holds: impl Fn(&RestoreView) -> bool) -> RestoreView {
         let mut updates = self.restores.directory.updates();
         let watch = async {
@@ -146,7 +146,7 @@ impl Lab {
         self.until(id, |view| !view.state.is_open()).await
     }
 
-    /// One that has to do just what its preview says.
+    /// Runs a restore and asserts that it does exactly what its preview reported.
     async fn restore(&self, order: Order) -> [u64; 3] {
         let done = self.finish(self.preview(order).await.id).await;
         assert_eq!(done.state, State::Done, "{done:?}");

@@ -1,4 +1,4 @@
-//! What administrators ask to have restored, and what they are shown.
+//! API types for restore requests and reports.
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::FolderUse;
@@ -8,125 +8,129 @@ use uuid::Uuid;
 
 use super::browse::ItemView;
 
-/// What is to come back, and where.
+/// What to restore, and where.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = RestoreOrder)]
 pub struct Order {
-    /// The plan that has the restore point.
+    /// The backup plan that the restore point belongs to.
     pub plan: Uuid,
-    /// The restore point.
+    /// The id of the restore point.
     pub point: u64,
-    /// All mailboxes of this domain, as it was called then. Either this or `mailbox`.
+    /// Restore all mailboxes of this domain, named as it was at the time of the backup. Specify
+    /// either this or `mailbox`.
     pub domain: Option<String>,
-    /// This mailbox.
+    /// Restore this mailbox.
     pub mailbox: Option<Uuid>,
-    /// Only the folder with this path, and those below it.
+    /// Restore only the folder with this path and its subfolders.
     pub folder: Option<String>,
-    /// Only the items of that folder that have these numbers.
+    /// Restore only the items with these numbers from that folder.
     #[serde(default)]
     pub items: Vec<u32>,
-    /// What becomes of what is there.
+    /// How existing items are treated.
     #[serde(default)]
     pub way: Way,
-    /// Into the mailbox of this account instead of the one that it came from.
+    /// Restore into the mailbox of this account instead of the original mailbox.
     pub to: Option<Uuid>,
-    /// Name of the folder for `beside`, instead of `Restored <date>`.
+    /// The folder name for `beside`, instead of `Restored <date>`.
     pub under: Option<String>,
 }
 
-/// What becomes of what is there.
+/// How existing items are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreWay)]
 pub enum Way {
-    /// It stays as it is: all goes into new folders and calendars.
+    /// Keep existing items, and restore everything into new folders and calendars.
     #[default]
     Beside,
-    /// It stays as it is: each folder gets what it lacks.
+    /// Keep existing items, and add the missing items to each folder.
     Missing,
-    /// Each folder becomes as it was. What it did not have then goes to the bin.
+    /// Revert each folder to its saved state. Items that are not in the backup are moved to
+    /// recoverable items.
     Replace,
 }
 
-/// How far a restore is.
+/// The state of a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreState)]
 pub enum State {
-    /// The preview is being made.
+    /// The preview is being prepared.
     Previewing,
-    /// The preview is there; nothing changes until somebody starts it.
+    /// The preview is ready. Nothing changes until the restore is started.
     Ready,
-    /// It was started.
+    /// The restore is running.
     Running,
-    /// Everything is back.
+    /// All items have been restored.
     Done,
-    /// It is over, and something is not back: the report names it.
+    /// The restore has finished, but some items were not restored. The report lists them.
     Incomplete,
-    /// It could not go on.
+    /// The restore failed.
     Failed,
-    /// Somebody stopped it.
+    /// The restore was cancelled.
     Cancelled,
 }
 
 impl State {
-    /// Whether a node has work with it.
+    /// Returns whether a node has to work on the job.
     pub fn is_open(self) -> bool {
         matches!(self, Self::Previewing | Self::Running)
     }
 }
 
-/// A restore.
+/// A restore job.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = Restore)]
 pub struct RestoreView {
-    /// Its id.
+    /// The id of the restore.
     pub id: Uuid,
-    /// What was asked for.
+    /// The request.
     pub order: Order,
-    /// The same in words.
+    /// A description of the request.
     pub what: String,
-    /// Time of the restore point, in milliseconds since 1970.
+    /// The time of the restore point, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub at: Timestamp,
-    /// When it was asked for.
+    /// When the restore was requested.
     #[schema(value_type = u64)]
     pub asked: Timestamp,
-    /// How far it is.
+    /// The current state.
     pub state: State,
-    /// What it would do, as far as that is known.
+    /// The changes that the restore would make, as far as they have been determined.
     pub preview: Option<Report>,
-    /// What it has done.
+    /// The changes that the restore has made.
     pub report: Option<Report>,
 }
 
-/// What a restore would do, or has done.
+/// The changes that a restore would make or has made.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreReport)]
 pub struct Report {
-    /// All together.
+    /// The totals.
     pub counts: Counts,
-    /// Mailboxes that it is about.
+    /// The number of selected mailboxes.
     pub mailboxes: u32,
-    /// Those of them that are done.
+    /// The number of mailboxes that have been processed.
     pub done: u32,
-    /// Of a preview: the folders in which something would change.
+    /// In a preview, the folders that would change.
     pub lines: Vec<Line>,
-    /// Such folders for which there was no room in the list.
+    /// The number of further folders that did not fit into `lines`.
     pub more_lines: u64,
-    /// What does not come back, and why.
+    /// What cannot be restored, and why.
     pub problems: Vec<String>,
-    /// Problems for which there was no room in the list; the log of warnings has them.
+    /// The number of further problems that did not fit into `problems`. They are written to the
+    /// warning log.
     pub more_problems: u64,
-    /// Why it does not get on at the moment; it is tried again by itself.
+    /// Why the restore is currently stalled. It is retried automatically.
     pub waiting: Option<String>,
-    /// Why it failed.
+    /// Why the restore failed.
     pub error: Option<String>,
 }
 
 impl Report {
-    /// Of a preview: whether it has shown that so many items of a folder go to the bin, or had no room to say.
+    /// Returns whether this preview covers the removal of `items` items from a folder, or was
+    /// truncated before it could list the folder.
     pub(super) fn lets_go(&self, (mailbox, path): (Uuid, &str), items: usize) -> bool {
         match self.lines.iter().find(|line| line.mailbox == mailbox && line.path == path) {
             Some(line) => items as u64 <= line.counts.removed,
@@ -135,23 +139,23 @@ impl Report {
     }
 }
 
-/// Messages, events and contacts, by what becomes of them.
+/// The numbers of messages, events and contacts, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreCounts)]
 pub struct Counts {
-    /// Brought back.
+    /// Items that are restored.
     pub added: u64,
-    /// Messages that get their flags of then; events and contacts that get their text of then.
+    /// Messages whose flags are reverted, and events and contacts whose content is reverted.
     pub changed: u64,
-    /// Gone to the bin.
+    /// Items that are moved to recoverable items.
     pub removed: u64,
-    /// There already, and left alone.
+    /// Items that already exist and are left unchanged.
     pub same: u64,
-    /// Damaged in the backup.
+    /// Items that are damaged in the backup.
     pub lost: u64,
-    /// New folders.
+    /// Folders that are created.
     pub folders: u64,
-    /// Bytes of what is brought back.
+    /// The size of the restored items in bytes.
     pub bytes: u64,
 }
 
@@ -176,31 +180,31 @@ impl Counts {
         self.each(other, u64::saturating_sub)
     }
 
-    /// Whether a mailbox changes by it.
+    /// Returns whether the counts represent any change to a mailbox.
     pub(super) fn is_work(self) -> bool {
         self.added + self.changed + self.removed + self.folders > 0
     }
 }
 
-/// What would happen in one folder.
+/// The changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreLine)]
 pub struct Line {
     /// The mailbox in the restore point.
     pub mailbox: Uuid,
-    /// Whose mailbox changes.
+    /// The address of the destination mailbox.
     pub address: String,
-    /// Path of the folder there.
+    /// The path of the folder in the destination mailbox.
     pub path: String,
-    /// What people call it.
+    /// The display name of the folder.
     pub name: String,
-    /// What is in it.
+    /// The type of items in the folder.
     pub kind: FolderKind,
-    /// How much.
+    /// The numbers of affected items.
     pub counts: Counts,
 }
 
-/// What is in a folder.
+/// The type of items in a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = SavedFolderKind)]
@@ -211,14 +215,14 @@ pub enum FolderKind {
     Calendar,
     /// Tasks.
     Tasks,
-    /// People.
+    /// Contacts.
     Contacts,
     /// Notes.
     Notes,
 }
 
 impl FolderKind {
-    /// `None` for what people do not see as a folder: the bin.
+    /// Returns `None` for folders that are hidden from users, namely recovery folders.
     pub(super) fn of(purpose: FolderUse) -> Option<Self> {
         match purpose {
             FolderUse::Calendar => Some(Self::Calendar),
@@ -230,35 +234,35 @@ impl FolderKind {
     }
 }
 
-/// A page of what would happen in one folder.
+/// A page of the changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = RestoreChanges)]
 pub struct ChangeList {
-    /// This page.
+    /// The changes on this page.
     pub items: Vec<ChangeView>,
-    /// How many there are in all.
+    /// The total number of changes.
     pub total: usize,
 }
 
-/// What would happen to one item.
+/// The change that a restore would make to one item.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = RestoreChange)]
 pub struct ChangeView {
-    /// What.
+    /// The action.
     pub deed: Deed,
-    /// To which.
+    /// The affected item.
     pub item: ItemView,
 }
 
-/// What happens to an item.
+/// What a restore does with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreDeed)]
 pub enum Deed {
-    /// It comes back.
+    /// The item is restored.
     Add,
-    /// It becomes as it was.
+    /// The item is reverted to its saved version.
     Change,
-    /// It goes to the bin.
+    /// The item is moved to recoverable items.
     Remove,
 }

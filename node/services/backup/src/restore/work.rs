@@ -1,6 +1,7 @@
-//! The way through a job, step by step. A preview takes the same way and only counts.
+//! Executes a restore job step by step. A preview follows the same steps but only counts.
 //!
-//! All is brought back to a mailbox before anything is removed from it: work that ends early leaves too much, never too little.
+//! All items are restored to a mailbox before any are removed from it, so an interrupted job leaves
+//! extra items, never missing ones.
 
 mod write;
 
@@ -18,28 +19,29 @@ use super::{
 };
 use crate::{Point, Repository, SavedItem, SavedMailbox};
 
-/// Most items and bytes in a portion; a larger message goes alone.
+/// The maximum number of items and bytes in a batch. A larger message forms its own batch.
 const PORTION: (usize, u64) = (200, 4 << 20);
-/// Uids of which those that have to go are removed in one step.
+/// The size of the UID range from which items are removed in one step.
 const SPAN: u32 = 1024;
-/// Bytes of the lines, and of the problems, of a report: it has to fit into an ephemeral.
+/// The maximum sizes in bytes of a report's lines and of its problems. The report must fit into an
+/// ephemeral.
 const ROOM: (usize, usize) = (40_000, 20_000);
-/// Steps without work are noted only so often.
+/// The minimum interval between progress updates for steps that change nothing.
 const QUIET: Duration = Duration::from_secs(1);
 
 pub(super) struct Work<'a> {
     runner: &'a Runner,
     job: &'a Job,
     pub(super) is_preview: bool,
-    /// What was agreed to, unless this makes the preview.
+    /// The approved preview, or `None` while the preview itself is being computed.
     preview: Option<Report>,
     progress: Progress,
-    /// Whether another node, or this one before a restart, has begun it.
+    /// Whether the job was started by another node, or by this node before a restart.
     is_taken_up: bool,
     noted: Duration,
 }
 
-/// One mailbox in work.
+/// The mailbox that is being processed.
 struct Site<'a> {
     number: u32,
     repository: &'a Repository,
@@ -52,7 +54,8 @@ fn length(value: &impl serde::Serialize) -> usize {
     serde_json::to_vec(value).map_or(usize::MAX, |bytes| bytes.len())
 }
 
-/// Depends on the point alone, so that every node cuts the same ones.
+/// Splits items into batches. The result depends only on the restore point, so every node computes
+/// the same batches.
 fn portions(saved: &[SavedItem]) -> Vec<std::ops::Range<usize>> {
     let (mut all, mut from, mut bytes) = (Vec::new(), 0, 0);
     for (at, one) in saved.iter().enumerate() {
@@ -94,7 +97,7 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// Tells why it does not get on, if the directory can be told.
+    /// Records why the job is stalled, if the directory is writable.
     pub(super) async fn wait(&mut self, why: String) {
         self.progress.report.waiting = Some(why.chars().take(400).collect());
         let _ = self.note().await;
@@ -113,12 +116,13 @@ impl<'a> Work<'a> {
         tracing::warn!(target: "warning", restore = %self.job.id, problem = text, "not restored");
     }
 
-    /// Whether all steps up to this one were done before the work was taken up again.
+    /// Returns whether the step was completed before the job was resumed.
     fn is_past(&self, step: Step) -> bool {
         self.progress.step.is_some_and(|last| step < last)
     }
 
-    /// Counts a step unless it is counted, and notes that before it is done. Returns what was counted for it.
+    /// Counts a step unless it has already been counted, and saves the progress before the step
+    /// runs. Returns the step's counts.
     async fn begin(&mut self, step: Step, counts: Counts) -> Result<Counts, Halt> {
         self.runner.goes_on(self.job.id)?;
         let progress = &mut self.progress;
@@ -133,7 +137,8 @@ impl<'a> Work<'a> {
         Ok(self.progress.last)
     }
 
-    /// Takes back what was counted of the present step and refused; `done` is what was not.
+    /// Corrects the counts of the current step after a permanent failure. `done` is the part that
+    /// succeeded.
     fn settle(&mut self, outcome: Result<(), Halt>, done: Counts) -> Result<(), Halt> {
         if let Err(Halt::Folder(_) | Halt::Mailbox(_)) = outcome {
             let progress = &mut self.progress;
@@ -144,7 +149,7 @@ impl<'a> Work<'a> {
         outcome
     }
 
-    /// To the end, from where it is.
+    /// Runs the job from its saved progress to the end.
     pub(super) async fn all(
         &mut self,
         repository: &Repository,
@@ -174,7 +179,8 @@ impl<'a> Work<'a> {
         Ok(self.report())
     }
 
-    /// Taken for all mailboxes before the first one is looked at, and kept for the work itself.
+    /// Returns the watermarks of all mailboxes. They are taken before the first mailbox is
+    /// previewed, and reused for the restore.
     async fn marks(&self, mailboxes: &[&SavedMailbox]) -> Result<Vec<Option<ModSeq>>, Halt> {
         let (restores, id) = (&self.runner.restores, self.job.id);
         let mut marks = restores.jobs().marks(id);
@@ -226,7 +232,8 @@ impl<'a> Work<'a> {
                 self.close(&site, pair, before, brought)?;
             }
         }
-        // what did not come back may lie in another folder by now, and look like something that was not there then
+        // An item that failed to restore may have been moved to another folder, where it would look
+        // like an item added after the backup.
         let is_spared = saved.print.is_none() || self.progress.spared == Some(number);
         if site.target.removes() && is_spared {
             let whose = browse::called(saved);
@@ -252,7 +259,8 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// After a folder: its problem does not stop the others, and a preview gets its line.
+    /// Finishes a folder. An error in it does not stop the other folders, and a preview gets a line
+    /// for it.
     fn close(
         &mut self,
         site: &Site<'_>,
@@ -284,14 +292,15 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// Makes a folder, and gives it what it had.
+    /// Creates a folder if necessary and restores its items.
     async fn bring(&mut self, site: &Site<'_>, pair: &Pair, folder: u64) -> Result<(), Halt> {
         let both = site.target.compare(site.repository, &site.live, pair, site.mark).await?;
         let (first, mut id) =
             ((site.number, false, folder, 0), pair.here.as_ref().map(|one| one.id));
         if !self.is_past(first) {
             let counts = Counts { folders: u64::from(id.is_none()), ..Counts::default() };
-            // also one that is there by now: a node may have died before it was subscribed
+            // This is repeated even if the folder exists by now, because a node may have crashed
+            // before subscribing it.
             if self.begin(first, counts).await?.folders > 0 && !self.is_preview {
                 let made = write::make(site, pair, self.job.order.way).await;
                 self.settle(made.map(|made| id = Some(made)), Counts::default())?;
@@ -339,18 +348,20 @@ impl<'a> Work<'a> {
             if !self.is_taken_up {
                 posthouse_cluster::failpoint::hit("restore-portion");
             }
-            // people at work get a turn at the store
+            // Pausing leaves store capacity for interactive users.
             let clock = &self.runner.restores.directory.environment().clock;
             clock.sleep(self.now().saturating_sub(began) / 4).await;
         }
         Ok(())
     }
 
-    /// Puts what a folder did not have then into the bin. The folder itself stays: mail may be on its way into it.
+    /// Moves the items that are absent from the saved folder to recoverable items. The folder
+    /// itself is kept because mail may be on its way into it.
     async fn clear(&mut self, site: &Site<'_>, pair: &Pair, folder: u64) -> Result<(), Halt> {
         let both = site.target.compare(site.repository, &site.live, pair, site.mark).await?;
         let extra: Vec<&Here> = both.extra().collect();
-        // the items of a folder that gets another name do not change, so the mark does not protect them
+        // Renaming a folder does not change the modseqs of its items, so the watermark does not
+        // protect them.
         let line = (site.target.saved.id.0, pair.path.as_str());
         if self.preview.as_ref().is_some_and(|preview| !preview.lets_go(line, extra.len())) {
             let why = "it has more for the bin than the preview showed, so nothing goes there. Ask for a new preview";

@@ -1,5 +1,6 @@
-//! Which pack has which hash, so that nothing is sent twice. A file on the node and no more than a cache: it follows the listing of the
-//! target, reading does not need it, and without it only the tables of the packs are read again.
+//! The deduplication index, which maps hashes to packs so that no blob is uploaded twice. It is a
+//! local cache that follows the target's listing. Restores do not need it, and it can be rebuilt
+//! from the pack indexes.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -16,7 +17,8 @@ use crate::{
     repository::pack::{PackFile, PackId},
 };
 
-/// Numbers of files are never given again: hashes of a file that is gone lead nowhere until they are swept.
+/// File ids are never reused, so the hashes of a deleted file match nothing until they are removed
+/// as orphans.
 const TABLES: &str = "
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = NORMAL;
@@ -26,7 +28,7 @@ const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS hashes (hash BLOB PRIMARY KEY, file INTEGER NOT NULL) WITHOUT ROWID;
 ";
 
-/// See the module. Cheap to clone.
+/// A handle to the index database. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct Known {
     db: Arc<Mutex<Connection>>,
@@ -54,7 +56,8 @@ impl Known {
         .await
     }
 
-    /// After damage the next run begins with a new file.
+    /// Runs `work` in a transaction. After an error the database is discarded, and the next run
+    /// starts a new one.
     async fn with<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
@@ -71,7 +74,7 @@ impl Known {
         .await
     }
 
-    /// Forgets all files but these; returns those of them that it does not know.
+    /// Removes all files except the given ones, and returns those that are not indexed yet.
     pub(super) async fn only(&self, there: Vec<PackFile>) -> Result<Vec<PackFile>> {
         self.with(move |db| {
             let mut there: HashMap<_, _> = there.into_iter().map(|one| (one.path(), one)).collect();
@@ -86,7 +89,7 @@ impl Known {
         .await
     }
 
-    /// Forgets what a pack has.
+    /// Removes a pack from the index.
     pub(super) async fn forget(&self, pack: PackId) -> Result<()> {
         let sql = "DELETE FROM files WHERE pack = ?";
         self.with(move |db| db.execute(sql, [pack.0.cast_signed()]).map(drop)).await
@@ -119,7 +122,7 @@ impl Known {
         .await
     }
 
-    /// Frees the room of hashes that lead nowhere.
+    /// Deletes the hashes whose file is not in the index.
     pub(super) async fn sweep(&self) -> Result<()> {
         let sql = "DELETE FROM hashes WHERE file NOT IN (SELECT id FROM files)";
         self.with(move |db| db.execute(sql, []).map(drop)).await

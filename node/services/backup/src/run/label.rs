@@ -1,15 +1,15 @@
-//! What people know an item by, so that a point can be searched without its bodies.
+//! Extracts the sender and subject of an item, so that a restore point can be searched without
+//! reading bodies.
 
 use posthouse_mime::{MailEnvelope, Structure, decode_words};
 
-/// Most characters of each.
 const LONGEST: usize = 200;
 
 fn cut(text: &str) -> String {
     text.trim().chars().take(LONGEST).collect()
 }
 
-/// Sender and subject.
+/// Returns the sender and subject.
 pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
     let from = envelope.from.iter().find_map(|from| {
         let address = format!("{}@{}", from.mailbox.as_ref()?, from.host.as_ref()?);
@@ -22,7 +22,7 @@ pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
     (cut(&from.unwrap_or_default()), cut(&subject))
 }
 
-/// The same by the bytes; of an event or a contact its title.
+/// Returns the sender and subject of a message body, or the title of an event or contact.
 pub(crate) fn of_body(body: &[u8]) -> (String, String) {
     if !body.get(..6).is_some_and(|first| first.eq_ignore_ascii_case(b"BEGIN:")) {
         return of_envelope(&Structure::parse(body).envelope);

@@ -1,4 +1,4 @@
-//! What is at the target before a run, and making good what is missing or damaged there.
+//! Checks the target before a backup and repairs missing or damaged files.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -15,17 +15,18 @@ use crate::{
     views::note,
 };
 
-/// Whole files that are read at the same time.
+/// The number of whole files that are read concurrently.
 const WHOLE: usize = 2;
 
 impl Run<'_> {
-    /// Gives every point its two copies again.
+    /// Restores the second copy of each restore point that has lost one.
     pub(super) async fn mend_points(&mut self) -> Result<()> {
         let files = self.repository.point_files().await?;
         let newest = files.last_key_value().map(|(id, _)| *id);
         for (id, _) in files.iter().filter(|(id, is_twice)| !**is_twice || Some(**id) == newest) {
             for path in self.repository.check_point(*id, true).await? {
-                // a later one was being written when its run was cut off
+                // A newer restore point was still being written when its run was interrupted, which
+                // is not damage.
                 if Some(*id) <= self.order.last_point {
                     note(&mut self.report.damaged, &path);
                 }
@@ -34,8 +35,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Names the points that should be there and are not. What has hit them may have hit packs too, and a listing does not show one
-    /// that was overwritten: all tables are read anew.
+    /// Reports the expected restore points that are missing. The same cause may have overwritten
+    /// packs, which a listing does not reveal, so all pack indexes are read again.
     pub(super) async fn miss_points(&mut self, missing: &[u64]) -> Result<()> {
         for id in missing {
             note(&mut self.report.damaged, &format!("points/{id}-*"));
@@ -47,7 +48,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Finds the packs that are hurt, saves what they still have, and learns what all packs have. `needed`: by any point.
+    /// Finds damaged packs, salvages their intact blobs and updates the deduplication index.
+    /// `needed` holds the packs that any restore point refers to.
     pub(super) async fn survey(
         &mut self,
         needed: &BTreeSet<PackId>,
@@ -60,14 +62,15 @@ impl Run<'_> {
         let mut hurt: BTreeSet<_> = by_last.iter().filter(lacks).copied().collect();
         hurt.extend(needed.iter().filter(lacks).filter(has_some));
         hurt.extend(marked.iter().chain(&inventory.misshapen).chain(&self.repository.damage()));
-        // what no point relies on may never have been read back
+        // A pack that no restore point refers to may never have been verified after its upload.
         hurt.extend(self.learn(&inventory, |pack| !needed.contains(&pack)).await?);
         let mut changed = false;
         for pack in hurt.iter().copied() {
             if needed.contains(&pack) {
                 note(&mut self.report.damaged, &pack.shown());
             }
-            // first: when it is half mended, nothing else says that it is hurt
+            // The marker is written first, because nothing else identifies a half-repaired pack as
+            // damaged.
             if !marked.contains(&pack) {
                 self.repository.mark(pack).await?;
             }
@@ -89,7 +92,8 @@ impl Run<'_> {
         Ok(inventory)
     }
 
-    /// Reads the tables of files that this node does not know; of `doubted` packs everything. Returns the packs that are not whole.
+    /// Indexes the files that this node does not know yet. Suspect packs are read in full, and only
+    /// the pack index is read from the others. Returns the damaged packs.
     async fn learn(
         &mut self,
         inventory: &Inventory,
@@ -126,8 +130,8 @@ impl Run<'_> {
         Ok(bad)
     }
 
-    /// Writes a pack anew with what is whole in any of its files and is wanted, and then removes those files. One that the target
-    /// fails to give stays: that may pass.
+    /// Rewrites a pack with the intact, wanted blobs from all its files, and then deletes those
+    /// files. A file that the target fails to read is kept, because the error may be transient.
     pub(super) async fn rewrite(
         &mut self,
         pack: PackId,
@@ -137,7 +141,7 @@ impl Run<'_> {
         for file in self.repository.files_of(pack, true).await? {
             let (whole, is_all) = self.repository.read_all(file).await?;
             let has_given = is_all || self.repository.gives(&file.path(), file.size).await;
-            // one that was whole at the second look has not been saved
+            // If a second read yields more intact blobs, the file has not been fully salvaged.
             let is_saved = is_all
                 || (has_given && self.repository.read_all(file).await?.0.len() <= whole.len());
             blobs.extend(

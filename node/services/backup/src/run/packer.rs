@@ -1,4 +1,4 @@
-//! Gathers what is new into packs, and sends one while the next is filled.
+//! Collects new blobs into packs, and uploads one pack while the next is being filled.
 
 use std::collections::{HashMap, HashSet};
 
@@ -29,19 +29,19 @@ impl Open {
     }
 }
 
-/// The files of a pack that has arrived, and what is in them.
+/// The files of an uploaded pack and the hashes of its blobs.
 type Arrived = (Vec<PackFile>, Vec<BodyHash>);
 
 pub(super) struct Packer {
     repository: Repository,
     pub(super) known: Known,
-    /// With so many bytes a pack is full.
+    /// The size in bytes at which a pack is closed.
     full: usize,
     open: [Open; 2],
     sending: Option<AbortOnDropHandle<Result<Arrived>>>,
-    /// What is in packs that are open or on their way.
+    /// The blobs in packs that are open or being uploaded.
     coming: HashMap<BodyHash, PackId>,
-    /// Bytes that have arrived.
+    /// The number of bytes uploaded.
     pub(super) sent: u64,
 }
 
@@ -51,7 +51,7 @@ impl Packer {
         Self { repository, known, full, open, sending: None, coming: HashMap::new(), sent: 0 }
     }
 
-    /// Where those of these are that need not be sent.
+    /// Returns the packs that already contain the given hashes, which need not be uploaded.
     pub(super) async fn find(
         &mut self,
         mut hashes: HashSet<BodyHash>,
@@ -77,19 +77,20 @@ impl Packer {
         Ok(pack)
     }
 
-    /// Keeps a list, unless an equal one is there.
+    /// Stores a manifest unless an identical one exists.
     pub(super) async fn list<T: Serialize + Sync + ?Sized>(&mut self, list: &T) -> Result<Address> {
         let bytes = encode(list)?;
         let hash = hash_of(&bytes);
         let pack = match self.find([hash].into()).await?.remove(&hash) {
-            // not among bodies, which are there only once
+            // A match in a body pack is not used, because body packs have only one copy.
             Some(pack) if pack.copies() > 1 => pack,
             _ => self.add(Sort::Lists, hash, bytes).await?,
         };
         Ok(Address { pack, hash })
     }
 
-    /// Sends a file of a pack. If that pack is an old one that has lost these, every point that names it has them again.
+    /// Starts uploading a file for a pack. If an existing pack had lost these blobs, this repairs
+    /// every restore point that refers to it.
     pub(super) async fn send(&mut self, pack: PackId, blobs: Vec<Blob>) -> Result<()> {
         self.wait().await?;
         let hashes: Vec<_> = blobs.iter().map(|(hash, _)| *hash).collect();
@@ -121,7 +122,7 @@ impl Packer {
         Ok(())
     }
 
-    /// Returns when everything has arrived and was read back.
+    /// Waits until all blobs have been uploaded and verified.
     pub(super) async fn flush(&mut self) -> Result<()> {
         self.close(Sort::Bodies).await?;
         self.close(Sort::Lists).await?;

@@ -1,4 +1,5 @@
-//! Making room: points whose time is over go first, then what only they relied on. So a cut anywhere leaves too much, never too little.
+//! Pruning. Expired restore points are deleted first, and then the packs that only they referred
+//! to. An interruption therefore leaves extra files, never missing ones.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -13,35 +14,36 @@ use crate::{
     repository::{Head, pack::PackId, point::MailboxList},
 };
 
-/// A pack is written anew when less than so many hundredths of it are needed.
+/// A pack is rewritten when less than this percentage of it is still referenced.
 const WORTH: u64 = 75;
-/// Bytes that a thing takes in a pack besides its own.
+/// The number of bytes that a blob occupies in a pack in addition to its content.
 const BESIDES: u64 = 64;
 
-/// What these points rely on.
+/// Returns the packs that these restore points refer to.
 pub(super) fn needed(heads: &[Head]) -> BTreeSet<PackId> {
     heads.iter().flat_map(|head| head.packs.iter().copied()).collect()
 }
 
-/// The points that a place has, held against those that it should have.
+/// The restore points on a target, compared with those that should exist.
 pub(super) struct Census {
-    /// Those that can be read, the oldest first.
+    /// The readable restore points, oldest first.
     pub(super) heads: Vec<Head>,
     pub(super) newest: Option<Arc<Point>>,
-    /// Those that would still be kept, and are gone or damaged.
+    /// The restore points that have not expired but are missing or damaged.
     pub(super) missing: Vec<u64>,
 }
 
 impl Census {
-    /// `last`: the newest point that is known to have been written. Fails if the listing lacks a point that is there: its packs would
-    /// be taken for unneeded.
+    /// Lists and checks the restore points. `last` is the newest one known to have been written.
+    /// Fails if the listing omits a restore point that exists, because its packs would be treated
+    /// as unreferenced.
     pub(super) async fn take(
         repository: &Repository,
         order: &Order<'_>,
         last: Option<u64>,
     ) -> Result<Self> {
         let (mut heads, mut newest) = (repository.heads().await?, None);
-        // heads are remembered, so their files may have been damaged since
+        // Summaries are cached, so their files may have been damaged since they were read.
         while newest.is_none()
             && let Some(id) = heads.last().map(|head| head.info.id)
         {
@@ -68,8 +70,8 @@ impl Census {
     }
 }
 
-/// Removes the points whose time is over, but none that is being restored. Returns those that stay, how many went, and what those
-/// relied on.
+/// Deletes the expired restore points, except those in use by a restore. Returns the remaining
+/// ones, the number deleted, and the packs that the deleted ones referred to.
 pub(super) async fn expire(
     repository: &Repository,
     order: &Order<'_>,
@@ -87,7 +89,8 @@ pub(super) async fn expire(
     Ok((stay, go.len() as u64, needed(&go)))
 }
 
-/// Which things are needed, in 32 bits for each. Now and then one counts as needed that is not; never the other way.
+/// A Bloom filter of the referenced blobs, with 32 bits per blob. It has false positives but no
+/// false negatives.
 struct Marks(Vec<u64>);
 
 impl Marks {
@@ -101,7 +104,7 @@ impl Marks {
         self.0[word] & bit != 0
     }
 
-    /// Whether it is new.
+    /// Adds a blob and returns whether it was new.
     fn set(&mut self, address: Address) -> bool {
         let ((word, bit), is_new) = (self.place(address), !self.has(address));
         self.0[word] |= bit;
@@ -109,13 +112,13 @@ impl Marks {
     }
 }
 
-/// What all points need.
+/// The blobs that any restore point refers to.
 struct Needs {
     marks: Marks,
-    /// About so many bytes of each pack.
+    /// The approximate number of referenced bytes in each pack.
     bytes: HashMap<PackId, u64>,
     lists: HashSet<Address>,
-    /// Packs of which it cannot be told, since a list is lost.
+    /// The packs whose usage is unknown because a manifest is lost.
     spared: HashSet<PackId>,
 }
 
@@ -126,7 +129,8 @@ impl Needs {
         }
     }
 
-    /// A list that was not read before. `packs`: what it names.
+    /// Reads and marks a manifest, or returns an empty one if it was already visited. `packs` are
+    /// the packs that it refers to.
     async fn list<T: serde::de::DeserializeOwned + Default>(
         &mut self,
         repository: &Repository,
@@ -151,7 +155,8 @@ impl Needs {
 }
 
 impl Run<'_> {
-    /// After a point was written: removes what is over, and what runs that were cut off have left.
+    /// Deletes expired restore points and the leftovers of interrupted runs, after a restore point
+    /// has been written.
     pub(super) async fn prune(&mut self) -> Result<()> {
         self.repository.check_turn(self.turn).await?;
         let written = self.report.point.as_ref().map(|point| point.id);
@@ -166,12 +171,13 @@ impl Run<'_> {
         let (needed, inventory) = (needed(&heads), self.repository.inventory().await?);
         let lacks = |head: &&Head| head.packs.iter().any(|pack| inventory.of(*pack).is_empty());
         self.report.lacking = heads.iter().filter(lacks).map(|head| head.info.id).collect();
-        // it may come back, or be put back: what only it needs stays until the next run
+        // A missing restore point may reappear or be copied back, so its packs are kept until the
+        // next run.
         if self.misses_points {
             self.report.stored = inventory.files().map(|file| file.size).sum();
             return self.repository.clear_up(self.turn).await;
         }
-        // one of which both copies are damaged goes with the points before it
+        // A restore point with both copies damaged is deleted once all older ones have expired.
         let oldest = heads.first().map(|head| head.info.id);
         for id in self.repository.point_files().await?.into_keys().filter(|id| Some(*id) < oldest) {
             self.repository.remove_point(id).await?;
@@ -194,7 +200,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Reads each list of each point once, and writes packs anew of which much is not needed any more.
+    /// Reads each manifest of each restore point once, and rewrites the packs that hold much
+    /// unreferenced data.
     async fn thin(&mut self, heads: &[Head]) -> Result<()> {
         let most = heads.iter().map(|head| head.info.messages).max().unwrap_or(0);
         let marks = Marks(vec![0; most as usize / 2 + (1 << 16)]);
@@ -203,7 +210,8 @@ impl Run<'_> {
         for head in heads {
             let point = repository.point(head.info.id).await?;
             for part in &point.directory {
-                // its size is not known here: too little makes a pack be looked at, no more
+                // The chunk's size is unknown here. An underestimate only causes the pack to be
+                // examined.
                 needs.add(*part, 0);
             }
             for mailbox in &point.mailboxes {

@@ -1,4 +1,4 @@
-//! One mailbox into a point: only what has changed since the point before is read.
+//! Saves one mailbox incrementally, reading only what has changed since the previous restore point.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -18,10 +18,10 @@ use crate::{
     },
 };
 
-/// After so many milliseconds stores have forgotten a row of the trail.
+/// The age after which stores have deleted a row of the mailbox audit log.
 const TRAIL: u64 = (posthouse_store::Trace::DAYS + 2) * 86_400_000;
 
-/// What is new of the items of one piece.
+/// The new and changed items of one folder segment.
 #[derive(Default)]
 struct News {
     items: Vec<MovedItem>,
@@ -29,17 +29,18 @@ struct News {
     emails: Vec<MovedEmail>,
 }
 
-/// What the point before says does not fit the store, or cannot be read: the mailbox has to be read from its beginning.
+/// The previous restore point is unreadable or inconsistent with the store, so the mailbox must be
+/// read in full.
 struct Unfit;
 
-/// Equal as long as nothing in the mailbox changes.
+/// Returns a hash that stays the same as long as the mailbox is unchanged.
 fn print(state: &MailboxState, folders: &[&FolderState]) -> Result<[u8; 32]> {
     let bytes = postcard::to_stdvec(&(state, folders)).map_err(BackupError::storage)?;
     Ok(*blake3::hash(&bytes).as_bytes())
 }
 
 impl Run<'_> {
-    /// `None`: there is no such mailbox.
+    /// Saves a mailbox. Returns `None` if it does not exist.
     pub(super) async fn save(
         &mut self,
         source: &Source<'_>,
@@ -73,7 +74,7 @@ impl Run<'_> {
         match self.repository.read_list(list).await {
             Ok(list) => Ok(Ok(list)),
             Err(BackupError::Lost(_)) => {
-                // or an equal list would be taken for being there
+                // Otherwise an identical manifest would be deduplicated against the damaged one.
                 self.packer.known.forget(list.pack).await?;
                 if !self.hurt.contains(&list.pack) {
                     self.repository.note_damage(list.pack);
@@ -138,7 +139,7 @@ impl Run<'_> {
         })))
     }
 
-    /// The parts that still count, and new ones.
+    /// Returns the unexpired chunks of the audit log, followed by newly saved ones.
     async fn save_trail(
         &mut self,
         source: &Source<'_>,
@@ -176,7 +177,7 @@ impl Run<'_> {
                 *counts.entry(Piece::of(uid)).or_default() += 1;
             }
             pieces.retain(|span, _| counts.contains_key(span));
-            // an item that has gone leaves no news but that
+            // A changed item count is the only sign of a deletion.
             for piece in
                 pieces.values().filter(|piece| counts.get(&piece.span) != Some(&piece.count))
             {
@@ -216,7 +217,8 @@ impl Run<'_> {
         Ok(Ok(pieces.into_values().collect()))
     }
 
-    /// The items of a piece as they are now, with their bodies in packs. What somebody has removed meanwhile is left out.
+    /// Returns the current items of a segment after storing their bodies in packs. Items that were
+    /// deleted in the meantime are omitted.
     async fn save_items(
         &mut self,
         source: &Source<'_>,
@@ -256,7 +258,7 @@ impl Run<'_> {
         let open: Vec<_> = all.values().filter(is_open).map(|one| one.item.clone()).collect();
         let mut found = self.packer.find(open.iter().map(|item| item.body).collect()).await?;
         for some in portions(&open, |item| item.size) {
-            // nobody browses the bin of a point
+            // Recoverable items cannot be browsed in a restore point, so they need no label.
             let is_shown = folder.purpose != FolderUse::Bin;
             let lacks_label =
                 |uid: Uid| is_shown && new.contains(&uid) && !envelopes.contains_key(&uid);

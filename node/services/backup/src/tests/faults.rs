@@ -1,4 +1,4 @@
-//! Cuts, full places, and files that are deleted or damaged.
+//! Tests interruptions, full targets, and deleted or damaged files.
 
 use posthouse_remote_storage::Fault;
 
@@ -13,7 +13,8 @@ pub(super) async fn keep_days(world: &World, days: u32) {
     world.plans.save(actor(), Some(world.plan), input).await.unwrap();
 }
 
-/// The run that is cut mends a pack, saves, writes its point, removes an old one with its packs, and thins one out.
+/// The interrupted run repairs a pack, saves mail, writes its restore point, deletes an old one
+/// with its packs, and compacts a pack.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cut_at_any_write_leaves_all_points_usable_and_nothing_is_sent_twice() {
     let world = World::new().await;
@@ -53,7 +54,7 @@ async fn a_cut_at_any_write_leaves_all_points_usable_and_nothing_is_sent_twice()
                 None => assert_eq!(found, now, "{cut}"),
             }
         }
-        // as another node would go on
+        // Deleting the local cache simulates a different node resuming the backup.
         if cut % 2 == 1 {
             std::fs::remove_dir_all(&world.runner.folder).ok();
         }
@@ -64,7 +65,8 @@ async fn a_cut_at_any_write_leaves_all_points_usable_and_nothing_is_sent_twice()
             had[1].1,
             "{cut}: older ones are mended too"
         );
-        // 14 new ones, and 3 that stay of a pack that is thinned out, which a cut may cost twice more
+        // The total covers 14 new messages and the 3 that survive in a compacted pack, which an
+        // interruption may cause to be uploaded twice more.
         let sent = written(&world, "bodies");
         assert!(sent < 142_000 + 3 * 2400 + 31_000 + 71_000, "{cut}: {sent}");
         let again = world.view().last.unwrap().read;
@@ -211,7 +213,7 @@ async fn no_point_is_written_by_a_run_that_was_overtaken_or_has_lost_a_file() {
         assert!(report.error.as_ref().is_some_and(|error| error.contains(why)), "{report:?}");
         assert_eq!(paths(&world, "points/").len(), 2);
     }
-    // a place that lets nothing be deleted
+    // The target now refuses all deletes.
     keep_days(&world, 0).await;
     let refuse = |path: &str, files: &mut Files| files.contains_key(path).then_some(Fault::Refused);
     world.place.0.lock().hook = None;

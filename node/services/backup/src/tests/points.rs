@@ -1,4 +1,4 @@
-//! What points have, what they cost, and how they come back.
+//! Tests the contents, cost and restoration of restore points.
 
 use bytes::Bytes;
 use posthouse_directory::{AccountId, KeptMailbox};
@@ -27,7 +27,7 @@ async fn one_percent_of_changes_is_all_that_is_read_and_sent() {
     let idle = world.try_to_back_up().await;
     assert_eq!((idle.questions, idle.read), (4, 0), "one question for each mailbox");
 
-    // 12 new ones that two people get; and some are flagged, moved and deleted
+    // Two users receive the same 12 new messages, and some messages are flagged, moved and deleted.
     for mailbox in &all[..2] {
         fill(&world.parts, *mailbox, "to both", 12, 6000).await;
     }
@@ -50,7 +50,7 @@ async fn one_percent_of_changes_is_all_that_is_read_and_sent() {
     assert_eq!(saved(&world.repository(), next.point.unwrap().id).await, live(&world.parts).await);
     assert_eq!(saved(&world.repository(), first).await, at_first);
 
-    // a node that has never run the plan sends nothing twice either
+    // A node that has never run the plan also uploads nothing twice.
     std::fs::remove_dir_all(&world.runner.folder).unwrap();
     fill(&world.parts, all[2], "anna", 5, 6000).await;
     assert_eq!(world.try_to_back_up().await.read, 0);
@@ -123,7 +123,7 @@ async fn the_whole_domain_comes_back_from_any_point_with_bin_trail_and_kept_mail
     let rehearsal = world.rehearse().await;
     assert!(rehearsal.passed && rehearsal.messages == then.len() as u64 + 2, "{rehearsal:?}");
 
-    // with nothing but the place and the passphrase
+    // The target and the passphrase are enough to read the repository.
     let wrong = Repository::open(world.place.clone(), "twelve charactera").await;
     assert_eq!(wrong.err(), Some(BackupError::Passphrase));
     let repository = Repository::open(world.place.clone(), PASSPHRASE).await.unwrap();
@@ -162,7 +162,7 @@ async fn the_whole_domain_comes_back_from_any_point_with_bin_trail_and_kept_mail
         assert_eq!(again.value, emails);
     }
 
-    // the restored cluster has the plan, and must not write until it is told to
+    // The restored cluster has the plan, but must not write until it takes the plan over.
     let ((node, new), [.., home]) = (nodes.swap_remove(0), homes);
     let heir = World::of(home, node, new, world.place.clone());
     let before = world.place.0.lock().files.clone();

@@ -1,9 +1,10 @@
-//! Points that are not seen, are overwritten, or are being read when their time is over.
+//! Tests restore points that are unlisted, overwritten, or in use when they expire.
 
 use super::{faults::keep_days, *};
 use crate::restore::{Order, Restores};
 
-/// Two points; the first one alone has Anna's old messages. Returns it, and what it has.
+/// Creates two restore points, of which only the first has Anna's old messages. Returns the first
+/// with its items.
 async fn two_points(world: &World, anna: MailboxId) -> (u64, Everything) {
     fill(&world.parts, anna, "old", 3, 1000).await;
     let first = (world.back_up().await, live(&world.parts).await);
@@ -39,7 +40,7 @@ async fn a_point_that_is_not_seen_for_a_moment_keeps_its_packs() {
     world.place.0.lock().files.extend(taken.clone());
     assert_eq!(saved(&world.repository(), first).await, then);
 
-    // between the new point and the tidying up
+    // The files disappear between writing the new restore point and pruning.
     world.place.0.lock().hook = Some(Box::new(move |path, all| {
         all.retain(|there, _| !(path.starts_with("points/") && there.starts_with(&files)));
         None
@@ -60,7 +61,7 @@ async fn the_run_after_all_files_were_overwritten_sends_everything_again() {
     assert!(!world.view().last.unwrap().damaged.is_empty());
     assert_eq!(saved(&world.repository(), next).await, live(&world.parts).await);
 
-    // nor is an older point a good answer for the newest one
+    // A restore test must not pass by testing an older restore point in place of the newest.
     let newest = format!("points/{}-", world.back_up().await);
     take_away(&world, "points/").into_iter().for_each(|(path, bytes)| {
         if path.starts_with(&format!("points/{next}-")) {

@@ -1,4 +1,4 @@
-//! Two stores, and an archive.
+//! Tests backups with two stores and an archive.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use posthouse_store::{
 use super::*;
 use crate::{Holder, file::Restore};
 
-/// Ben is in the second store, and all mail is archived.
+/// Places Ben in the second store and archives all mail.
 struct Two(posthouse_directory::Directory);
 
 impl Locate for Two {

@@ -1,4 +1,4 @@
-//! The timetable, by a clock that the test puts forward.
+//! Tests the schedule with a clock that the test advances.
 
 use super::*;
 use crate::PlanInput;
@@ -49,7 +49,7 @@ async fn a_place_that_is_away_for_a_week_is_told_once_and_the_run_is_made_up() {
     );
     assert_eq!(saved(&world.repository(), first.id).await, then);
 
-    // no node has run it
+    // No node runs the scheduled backup.
     world.pass(DAY + 2 * HOUR);
     assert_eq!(world.plans.troubles()[0].title, "A backup is missing");
     world.plans.ask(actor(), world.plan, crate::Job::Backup).await.unwrap();

@@ -1,4 +1,4 @@
-//! Files within zip, gzip and tar.
+//! Inspects the files inside ZIP, gzip and tar archives.
 
 use std::io::{Cursor, Read};
 
@@ -6,11 +6,11 @@ use ::zip::ZipArchive;
 
 use super::{Kind, Look, names, office, within};
 
-/// Largest file that is unpacked, and most that a byte may unpack to.
+/// Maximum size of an unpacked file, and maximum compression ratio.
 const MAX_FILE: u64 = 64 << 20;
 const MAX_RATIO: u64 = 200;
 
-/// Looks at all files of a zip. What it comes to is said of the archive itself.
+/// Inspects every file in a ZIP archive. Returns the class of the archive itself.
 pub(super) fn zip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let Ok(mut archive) = ZipArchive::new(Cursor::new(bytes)) else { return Kind::Unchecked };
     let mut worst = Kind::Other;
@@ -32,7 +32,7 @@ pub(super) fn zip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
             continue;
         }
         if file.encrypted() {
-            // the names can be read all the same
+            // File names are readable even if the content is encrypted.
             look.found(&within(name, &inner), names::kind(&inner));
             worst = worst.max(Kind::Encrypted);
             continue;
@@ -51,7 +51,7 @@ pub(super) fn zip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
     worst
 }
 
-/// A gzip has one file, which is called like it without the ending.
+/// Inspects the single file in a gzip stream. Its name is that of the stream without the extension.
 pub(super) fn gzip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let most = MAX_FILE.min((bytes.len() as u64).saturating_mul(MAX_RATIO).max(1 << 20));
     let unpacked = read(flate2::read::MultiGzDecoder::new(bytes), most);
@@ -63,7 +63,7 @@ pub(super) fn gzip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> K
     Kind::Other
 }
 
-/// Files of a tar (POSIX.1-2017, pax, *ustar Interchange Format*).
+/// Inspects every file in a tar archive (POSIX.1-2017, pax, *ustar Interchange Format*).
 pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     const BLOCK: usize = 512;
     let (mut at, mut long_name) = (0, None);
@@ -100,7 +100,7 @@ pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
     Kind::Other
 }
 
-/// All bytes, if there are no more than that.
+/// Reads the whole file. Returns `None` if it is unreadable or longer than `limit` bytes.
 fn read(file: impl Read, most: u64) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     file.take(most + 1).read_to_end(&mut bytes).ok()?;

@@ -1,26 +1,27 @@
-//! What the bytes of a file say.
+//! Detects file types by their magic bytes.
 
 use posthouse_mime::Header;
 
 use super::Kind;
 
-/// What has files within.
+/// A file format that contains other files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Container {
     Zip,
     Gzip,
     Tar,
-    /// Office files before 2007, messages of Outlook, installers (MS-CFB).
+    /// A compound file (MS-CFB): an Office file from before 2007, an Outlook message or an
+    /// installer.
     Compound,
     /// `winmail.dat` (MS-OXTNEF).
     Tnef,
     /// A MIME message: an `.eml` file, or a message/rfc822 part with a transfer encoding.
     Message,
-    /// It is packed in a way that is not read here.
+    /// An archive format that cannot be unpacked.
     Unknown,
 }
 
-/// Beginnings of programs and of what is mounted or started like one.
+/// The magic bytes of executables, and of files that are mounted or launched like one.
 const PROGRAMS: &[&[u8]] = &[
     b"MZ",
     b"\x7fELF",
@@ -30,9 +31,9 @@ const PROGRAMS: &[&[u8]] = &[
     b"\xce\xfa\xed\xfe",
     b"\xcf\xfa\xed\xfe",
     b"\xca\xfe\xba\xbe",
-    // a link of Windows (MS-SHLLINK §2.1)
+    // A Windows shortcut (MS-SHLLINK §2.1).
     b"L\0\0\0\x01\x14\x02\0\0\0\0\0\xc0\0\0\0",
-    // OneNote (MS-ONESTORE §2.3.1)
+    // A OneNote file (MS-ONESTORE §2.3.1).
     b"\xe4\x52\x5c\x7b\x8c\xd8\xa7\x4d",
     b"conectix",
     b"vhdxfile",
@@ -41,7 +42,7 @@ const PROGRAMS: &[&[u8]] = &[
 
 pub(super) fn kind(bytes: &[u8]) -> Kind {
     let begins = |start: &&[u8]| bytes.starts_with(start);
-    // the first sector of a CD's description (ECMA-119 §8)
+    // This is the first volume descriptor of an ISO 9660 image (ECMA-119 §8).
     let is_disk = bytes.get(0x8001..0x8006) == Some(b"CD001");
     if PROGRAMS.iter().any(begins) || is_disk {
         return Kind::Program;
@@ -61,7 +62,8 @@ pub(super) fn kind(bytes: &[u8]) -> Kind {
     }
 }
 
-/// A PDF that asks for a password or forbids something; the name of its key stands in the last trailer.
+/// Returns whether the file is a PDF with a password or usage restrictions. Such a file has an
+/// `/Encrypt` entry in its last trailer.
 fn is_locked_pdf(bytes: &[u8]) -> bool {
     let end = bytes.get(bytes.len().saturating_sub(2_048)..).unwrap_or(bytes);
     bytes.starts_with(b"%PDF-") && end.windows(8).any(|at| at == b"/Encrypt")

@@ -1,21 +1,23 @@
-//! What the name of a file and its declared type say.
+//! Classifies a file by its name and its declared media type.
 
 use super::Kind;
 
-/// What Windows, macOS and Linux start by a click, and what starts something.
+/// Extensions of files that Windows, macOS or Linux execute on a click, or that launch other
+/// programs.
 const PROGRAMS: &str = "appref-ms appx appxbundle application bat chm cmd com command cpl dmg exe gadget hlp hta img inf iso jar jnlp \
     js jse ksh lnk msc msh msi msix msixbundle msp mst one pif pkg ps1 ps1xml ps2 psc1 psm1 reg rpm deb run scf scpt scr sct \
     settingcontent-ms shb shs url vb vbe vbs vhd vhdx website wim workflow ws wsc wsf wsh xbap xll";
-/// Office files that say by their name that they have macros.
+/// Extensions of macro-enabled Office files.
 const MACROS: &str = "docm dotm xlsm xltm xlam xlsb pptm potm ppam ppsm sldm";
 const PAGES: &str = "htm html shtml xht xhtml mht mhtml svg";
 
-/// The worst of all endings: `invoice.pdf.exe`, and `invoice.exe.` as Windows reads it.
+/// Returns the most dangerous class that the name's extensions indicate. This covers
+/// `invoice.pdf.exe`, and `invoice.exe.`, whose trailing dot Windows ignores.
 pub(super) fn kind(name: &str) -> Kind {
     let name: String =
         name.chars().filter(|c| !is_invisible(*c)).collect::<String>().to_lowercase();
     let name = name.trim_end_matches(|c: char| c == '.' || c.is_whitespace());
-    // an alternate stream has the file's name in front
+    // In the name of an NTFS alternate data stream, the file name comes first.
     let name = name.rsplit(['/', '\\']).next().unwrap_or(name).split("::$").next().unwrap_or(name);
     let mut endings = name.split('.').map(str::trim).skip(1);
     let last = endings.clone().last().unwrap_or_default();
@@ -32,7 +34,6 @@ pub(super) fn kind(name: &str) -> Kind {
     }
 }
 
-/// What a media type says.
 pub(super) fn of_type(kind: &str, subtype: &str) -> Kind {
     match (kind, subtype) {
         (_, "x-msdownload" | "x-msdos-program" | "x-dosexec" | "x-executable" | "x-sh" | "hta") => {
@@ -44,7 +45,8 @@ pub(super) fn of_type(kind: &str, subtype: &str) -> Kind {
     }
 }
 
-/// Marks that turn the direction of text or take no room, so that a name looks like another one.
+/// Returns whether the character is a bidirectional control, zero-width or control character, which
+/// can disguise a name.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
         || c.is_control()

@@ -1,4 +1,5 @@
-//! Macros and passwords in Office files: by where they are kept, not by words.
+//! Detects macros and encryption in Office files from their structure, not by searching their
+//! content.
 
 use std::{
     io::{Cursor, Read},
@@ -7,7 +8,7 @@ use std::{
 
 use super::{Kind, Look, MAX_FILES, within};
 
-/// Most entries of a file that are looked at.
+/// Maximum number of entries that are inspected in one compound file.
 const MAX_ENTRIES: usize = 10_000;
 /// The streams of an Outlook message that hold an attachment's content and its long file name
 /// (MS-OXMSG §2.2.2: PidTagAttachDataBinary and PidTagAttachLongFilename).
@@ -19,8 +20,9 @@ const OLE_NATIVE: &str = "\u{1}Ole10Native";
 /// The stream that holds an embedded document in the format of Office 2007.
 const OLE_PACKAGE: &str = "Package";
 
-/// Whether a document since 2007 has such a part. Anybody can put one into another archive, so the rest is looked at like any file,
-/// and so are embedded objects.
+/// Returns whether the name is that of a standard part of an Office Open XML document. Any archive
+/// can contain such parts, so all other entries, and embedded objects, are inspected like ordinary
+/// files.
 pub(super) fn is_part(name: &str) -> bool {
     const FOLDERS: &[&str] =
         &["_rels/", "customxml/", "docprops/", "ppt/", "visio/", "word/", "xl/"];
@@ -31,7 +33,7 @@ pub(super) fn is_part(name: &str) -> bool {
     name == "[content_types].xml" || (is_in_folder && !is_object)
 }
 
-/// What a part of a file since 2007 says (ECMA-376 part 2).
+/// Classifies a part of an Office Open XML document by its name (ECMA-376 part 2).
 pub(super) fn part(name: &str) -> Kind {
     let last = name.rsplit('/').next().unwrap_or(name).to_ascii_lowercase();
     match last.as_str() {
@@ -41,8 +43,9 @@ pub(super) fn part(name: &str) -> Kind {
     }
 }
 
-/// A compound file (MS-CFB): Office before 2007, or a newer one with a password (MS-OFFCRYPTO §2.3.4).
-/// Embedded objects and the attachments of an Outlook message are checked like any other file.
+/// Inspects a compound file (MS-CFB): an Office file from before 2007, or a newer one with a
+/// password (MS-OFFCRYPTO §2.3.4). Embedded objects and the attachments of an Outlook message are
+/// checked like any other file.
 pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let Ok(mut file) = cfb::CompoundFile::open(Cursor::new(bytes)) else { return Kind::Unchecked };
     let mut worst = Kind::Other;
@@ -58,7 +61,7 @@ pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) 
         }
         worst = worst.max(match entry.name() {
             "EncryptedPackage" | "EncryptionInfo" => Kind::Encrypted,
-            // MS-OVBA §2.2.1: the storage of a project
+            // This is the storage of a VBA project (MS-OVBA §2.2.1).
             "VBA" | "_VBA_PROJECT_CUR" | "_VBA_PROJECT"
                 if entry.path().components().count() > 1 =>
             {

@@ -1,15 +1,15 @@
-//! `winmail.dat`, which Outlook sends in place of attachments (MS-OXTNEF).
+//! Inspects `winmail.dat` (TNEF, MS-OXTNEF), which Outlook sends in place of attachments.
 
 use super::{Kind, Look, within};
 
-/// Ids of attributes (MS-OXTNEF §2.1.3.3).
+/// Attribute ids (MS-OXTNEF §2.1.3.3).
 const BEGIN: u32 = 0x0006_9002;
 const TITLE: u32 = 0x0001_8010;
 const DATA: u32 = 0x0006_800f;
-/// Signature and key.
+/// The length of the signature and the key, in bytes.
 const HEADER: usize = 6;
 
-/// Looks at all files within.
+/// Inspects every file in a TNEF stream.
 pub(super) fn open(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let (mut rest, mut title, mut data) =
         (bytes.get(HEADER..).unwrap_or_default(), String::new(), None);
@@ -42,7 +42,8 @@ pub(super) fn open(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> K
     Kind::Other
 }
 
-/// Id, value, and what comes behind: level, id, length, value, checksum.
+/// Parses one attribute, which consists of level, id, length, value and checksum. Returns the id,
+/// the value and the remaining bytes.
 fn attribute(bytes: &[u8]) -> Option<(u32, &[u8], &[u8])> {
     let number = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
     let (id, length) = (number(1)?, number(5)? as usize);

@@ -1,8 +1,10 @@
-//! Files that are uuencoded within plain text. Outlook and Thunderbird show them as attachments, although MIME has no part for them.
+//! Finds files that are uuencoded within plain text. Outlook and Thunderbird show them as
+//! attachments, although they are not MIME parts.
 
-/// The name and content of each file in the text.
+/// Returns the name and content of each file in the text.
 ///
-/// Prose can contain a `begin` line followed by capitals, so a file needs its `end` line or one complete data line.
+/// Prose can contain a `begin` line followed by capitals, so a file needs its `end` line or one
+/// complete data line.
 pub(super) fn files(text: &[u8]) -> impl Iterator<Item = (String, Vec<u8>)> {
     let lines = text.split(|byte| *byte == b'\n');
     let mut lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line)).peekable();
@@ -34,12 +36,13 @@ fn is_data(line: &[u8]) -> bool {
     line.iter().all(|byte| (b' '..=b'`').contains(byte))
 }
 
-/// The value of a character of a data line. Trailing spaces, which stand for zero, may have been removed in transit.
+/// Returns the value of a character of a data line. Trailing spaces, which stand for zero, may have
+/// been removed in transit.
 fn sextet(line: &[u8], at: usize) -> u32 {
     line.get(at).map_or(0, |byte| u32::from(byte - b' ') & 63)
 }
 
-/// Whether the line has room for the number of bytes that its first character announces.
+/// Returns whether the line has room for the number of bytes that its first character announces.
 fn is_complete(line: &[u8]) -> bool {
     let length = sextet(line, 0) as usize;
     length > 0 && line.len() > (length * 4).div_ceil(3)

@@ -1,4 +1,5 @@
-//! What a domain lets its users' own scripts do. Out-of-office replies are always allowed.
+//! Enforces a domain's policy on the Sieve scripts of its users. Out-of-office replies are always
+//! allowed.
 
 use posthouse_directory::{AccountId, Allow, Directory};
 
@@ -13,11 +14,13 @@ fn is_outside(directory: &Directory, address: &str) -> bool {
     address.rsplit_once('@').is_none_or(|(_, host)| directory.domain_named(host.trim()).is_none())
 }
 
-/// Why a user may not store this script, so that he hears it at once. What he has may stay, and is held back when it runs: see [`Ruled::curb`].
+/// Returns the reason why the user may not store this script, so that the error is reported at
+/// once. Existing rules may remain, and are restricted when they run: see
+/// [`SieveResult::apply_policy`].
 pub fn forbidden(directory: &Directory, user: AccountId, script: &str) -> Option<String> {
     const NO_RULES: &str = "your administrator has turned mail rules off";
     let allow = allowed(directory, user);
-    // where one that was written by hand sends mail shows only when it runs
+    // The forwarding targets of a hand-written script are known only when it runs.
     let Some(wanted) = UserRules::read(script) else {
         return (!allow.rules()).then(|| NO_RULES.to_owned());
     };
@@ -35,7 +38,8 @@ pub fn forbidden(directory: &Directory, user: AccountId, script: &str) -> Option
 }
 
 impl Ruled {
-    /// Takes out what the user's own script may not do. The message is kept instead.
+    /// Removes the actions that the policy forbids in a user's script, and keeps the message
+    /// instead.
     pub fn curb(&mut self, directory: &Directory, user: AccountId) {
         let (allow, wanted) = (allowed(directory, user), self.acts.len());
         self.acts.retain(|act| match act {

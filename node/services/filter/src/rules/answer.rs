@@ -1,9 +1,10 @@
-//! Automatic replies. What the engine writes is put into order here: a stranger's subject must not bring fields, or a text, of its own.
+//! Automatic replies. The interpreter's output is sanitised here, so that the subject of an
+//! incoming message cannot inject header fields or body text.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use posthouse_mime::Header;
 
-/// Fields that an automatic reply has, each at most once.
+/// The header fields that an automatic reply may have, each at most once.
 const FIELDS: &[&str] = &[
     "From",
     "To",
@@ -17,10 +18,11 @@ const FIELDS: &[&str] = &[
     "Content-Type",
     "Content-Transfer-Encoding",
 ];
-/// Bytes of a word that is encoded: its line stays below 76 characters.
+/// The number of bytes in one encoded word, chosen so that its line stays below 76 characters.
 const WORD: usize = 42;
 
-/// Whether a message gets automatic replies (RFC 3834 §2): people do, programs, lists and those who only pretend to have written do not.
+/// Returns whether a message may receive an automatic reply (RFC 3834 §2). Automated senders,
+/// mailing lists and spoofed senders receive none.
 pub(super) fn is_due(message: &[u8], sender: &str) -> bool {
     let header = Header::of(message);
     let values = |name: &str| -> Vec<String> {
@@ -45,7 +47,8 @@ pub(super) fn is_due(message: &[u8], sender: &str) -> bool {
         && !values("Authentication-Results").iter().any(|value| value.contains("dmarc=fail"))
 }
 
-/// The reply with proper fields; `None`: it is none.
+/// Returns the reply with well-formed header fields, or `None` if it is not a valid automatic
+/// reply.
 pub(super) fn tidy(message: &[u8]) -> Option<Vec<u8>> {
     let header = Header::of(message);
     let body = message.get(header.bytes().len()..)?;
@@ -77,7 +80,7 @@ pub(super) fn tidy(message: &[u8]) -> Option<Vec<u8>> {
     Some(format!("{out}\r\n{text}{end}").into_bytes())
 }
 
-/// RFC 2047 where the value needs it. An address keeps its own form.
+/// Applies RFC 2047 encoding if the value needs it. A trailing address is left unencoded.
 fn encoded(value: &str) -> String {
     if value.is_ascii() {
         return value.to_owned();

@@ -1,4 +1,5 @@
-//! What a rule asks of a message, in the words of the pages. Rules of administrators are looked at here; those of users become Sieve.
+//! Rule conditions, as the web UI presents them. Conditions of administrator rules are evaluated
+//! here, and those of user rules are translated to Sieve.
 
 use std::{cell::OnceCell, net::IpAddr};
 
@@ -10,45 +11,46 @@ use utoipa::ToSchema;
 use super::script::{quoted, quoted_list};
 use crate::attachments::Kind;
 
-/// Text of a message that is looked through, in bytes.
+/// Maximum number of bytes of body text that are searched.
 const MAX_TEXT: usize = 256 << 10;
 
-/// How a text is compared, never minding case.
+/// How a value is compared. Comparisons ignore case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum How {
-    /// It is somewhere in there.
+    /// The field contains the text.
     #[default]
     Contains,
-    /// It is not in there.
+    /// The field does not contain the text.
     Lacks,
-    /// It is all of it.
+    /// The field equals the text.
     Is,
-    /// `*` stands for anything, `?` for one character.
+    /// The field matches a pattern in which `*` stands for any text and `?` for one character.
     Matches,
-    /// The field is there, whatever is in it.
+    /// The field is present, with any value.
     Exists,
-    /// The field is not there, or empty.
+    /// The field is absent or empty.
     Missing,
-    /// More KiB than this; only of `size`.
+    /// The message is larger than this number of KiB. Applies only to `size`.
     Over,
 }
 
-/// What must hold of a message.
+/// A condition that a message must meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Condition {
-    /// `from`, `to` (with Cc), `subject`, another field of the header, `body`, `size`; for administrators also `sender` and `recipient` of the
-    /// envelope, `client` (addresses, networks and groups of them), `attachment` (`program`, `macros`, `encrypted`, `unchecked` or `page`) and
-    /// `group` (the address of a group or user of yours).
+    /// The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
+    /// `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
+    /// `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
+    /// `encrypted`, `unchecked` or `page`) and `group` (the address of a local group or user).
     pub field: String,
-    /// How it is compared.
+    /// How the field is compared.
     pub how: How,
-    /// With what.
+    /// The value with which the field is compared.
     pub text: String,
 }
 
-/// A message that rules look at.
+/// A message and its envelope, against which conditions are evaluated.
 pub struct Seen<'a> {
     message: &'a [u8],
     header: Header<'a>,
@@ -59,7 +61,6 @@ pub struct Seen<'a> {
 }
 
 impl<'a> Seen<'a> {
-    /// As it came: from where, from whom and for whom.
     pub fn new(
         message: &'a [u8],
         client: IpAddr,
@@ -93,7 +94,7 @@ impl<'a> Seen<'a> {
         fields.map(|field| decode_words(&self.header.text(&field)).trim().to_lowercase()).collect()
     }
 
-    /// Whether a condition holds.
+    /// Returns whether the message meets the condition.
     pub fn holds(&self, condition: &Condition) -> bool {
         let wanted = condition.text.trim().to_lowercase();
         let values = match condition.field.to_lowercase().as_str() {
@@ -125,12 +126,13 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// The address within a field with one of them.
+/// Returns the address in a field value that has a single address.
 fn address(value: &str) -> &str {
     value.rsplit_once('<').and_then(|(_, rest)| rest.split_once('>')).map_or(value, |(one, _)| one)
 }
 
-/// Whether a text is like a pattern with `*` and `?`. Looks at each character a bounded number of times.
+/// Returns whether the text matches a pattern with `*` and `?`. Each character is examined a
+/// bounded number of times.
 fn matches(text: &str, pattern: &str) -> bool {
     let (text, pattern): (Vec<char>, Vec<char>) =
         (text.chars().collect(), pattern.chars().collect());
@@ -153,12 +155,11 @@ fn matches(text: &str, pattern: &str) -> bool {
 }
 
 impl Condition {
-    /// Whether it asks about this field.
     pub fn is_about(&self, field: &str) -> bool {
         self.field.eq_ignore_ascii_case(field)
     }
 
-    /// What is wrong with it, in words.
+    /// Returns an error message if the condition is invalid.
     pub fn problem(&self) -> Option<String> {
         let is_field = |c: char| c.is_ascii_graphic() && c != ':';
         let needs_text = !matches!(self.how, How::Exists | How::Missing);
@@ -181,7 +182,7 @@ impl Condition {
         }
     }
 
-    /// The same as a test of Sieve.
+    /// Translates the condition to a Sieve test.
     pub(super) fn test(&self) -> String {
         let field = self.field.to_lowercase();
         if field == "size" {

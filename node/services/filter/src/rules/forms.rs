@@ -1,5 +1,5 @@
-//! Rules and out-of-office replies as people fill them in on the pages. They are written as Sieve, and read back only as long as nobody has
-//! changed the text by hand.
+//! User rules and out-of-office replies, as entered in the web UI. They are stored as a Sieve
+//! script, and can be read back only as long as the script has not been edited by hand.
 
 use std::fmt::Write;
 
@@ -11,47 +11,48 @@ use super::{
     script::{INTERNAL, Script, quoted},
 };
 
-/// First line of a script that the pages wrote.
+/// The first line of a script that the web UI generated.
 const MARK: &str =
     "# Written by the pages of Posthouse. Whoever changes it by hand goes on by hand.";
-/// Begins the second line, before a hash of all that follows it and the rules as JSON.
+/// The prefix of the second line. It is followed by a hash of the rest of the script and by the
+/// rules as JSON.
 const RULES: &str = "# rules 1 ";
 
-/// What is done with a message.
+/// An action that a rule applies to a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase", tag = "do", content = "with")]
 pub enum Action {
-    /// Into this folder, which is made if it is not there.
+    /// Moves the message to this folder, which is created if necessary.
     Move(String),
-    /// A copy into this folder.
+    /// Copies the message to this folder.
     Copy(String),
-    /// Marked as read.
+    /// Marks the message as read.
     Read,
-    /// Marked as important.
+    /// Flags the message as important.
     Flag,
-    /// To this address as well.
+    /// Forwards a copy of the message to this address.
     Forward(String),
-    /// Into the folder for deleted messages.
+    /// Moves the message to the Trash folder.
     Delete,
 }
 
-/// A rule of a user.
+/// A user's mail rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct UserRule {
-    /// For people.
+    /// The display name of the rule.
     pub name: String,
-    /// It is left out.
+    /// Whether the rule is skipped.
     pub disabled: bool,
-    /// One condition is enough; otherwise all must hold.
+    /// Whether one matching condition is enough. Otherwise all conditions must match.
     pub any: bool,
-    /// What must hold; none: every message.
+    /// The conditions. A rule without conditions matches every message.
     pub conditions: Vec<Condition>,
-    /// What is done.
+    /// The actions to apply.
     pub actions: Vec<Action>,
-    /// Later rules are tried as well.
+    /// Whether later rules are still evaluated after this one matches.
     pub go_on: bool,
-    /// It is for spam, too.
+    /// Whether the rule also applies to spam.
     pub even_junk: bool,
 }
 
@@ -59,37 +60,37 @@ pub struct UserRule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Away {
-    /// Whether it is sent.
+    /// Whether the reply is sent.
     pub enabled: bool,
-    /// First day, such as `2026-12-24`; empty: from now on.
+    /// The first day, such as `2026-12-24`. If empty, replies start immediately.
     pub from: String,
-    /// Last day; empty: until it is turned off.
+    /// The last day. If empty, replies continue until they are turned off.
     pub until: String,
-    /// Subject; empty: that of the message, with a word before it.
+    /// The subject. If empty, the subject of the incoming message is used with a prefix.
     pub subject: String,
-    /// For colleagues.
+    /// The reply to internal senders.
     pub text: String,
-    /// For everybody else; empty: the same.
+    /// The reply to external senders. If empty, they receive `text`.
     pub outside: String,
-    /// Nobody else gets one.
+    /// Whether only internal senders receive a reply.
     pub colleagues_only: bool,
 }
 
-/// All that a user has set.
+/// A user's mail rules and out-of-office reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct UserRules {
-    /// In their order.
+    /// The rules, in evaluation order.
     pub rules: Vec<UserRule>,
-    /// Out of office.
+    /// The out-of-office reply.
     pub away: Away,
 }
 
 impl UserRules {
-    /// Most rules.
+    /// Maximum number of rules.
     pub const MAX: usize = 200;
 
-    /// As a script. The error names what is wrong.
+    /// Generates the Sieve script and checks that it compiles. The error describes what is invalid.
     pub fn write(&self) -> Result<String, String> {
         let text = self.generate()?;
         Script::compile(&text).map(|_| text)
@@ -114,7 +115,8 @@ impl UserRules {
         Ok(format!("{MARK}\r\n{RULES}{} {rules}\r\n{text}", hash(&text)))
     }
 
-    /// What a script was written from; `None`: somebody has written or changed it by hand.
+    /// Returns the rules from which a script was generated, or `None` if it was written or edited
+    /// by hand.
     pub fn read(script: &str) -> Option<Self> {
         let rest = script.strip_prefix(MARK)?.trim_start_matches(['\r', '\n']);
         let (line, text) = rest.strip_prefix(RULES)?.split_once('\n')?;
@@ -124,7 +126,7 @@ impl UserRules {
 }
 
 impl UserRules {
-    /// Addresses that mail is passed on to.
+    /// Returns the addresses to which the enabled rules forward mail.
     pub fn forwards(&self) -> Vec<String> {
         let rules = self.rules.iter().filter(|rule| !rule.disabled);
         let all = rules.flat_map(|rule| &rule.actions).filter_map(|action| match action {
@@ -135,7 +137,8 @@ impl UserRules {
     }
 }
 
-/// Line ends do not count: programs that fetch a script and put it back may change them.
+/// Hashes a script regardless of its line endings, which clients may change when they download the
+/// script and upload it again.
 fn hash(text: &str) -> String {
     let plain = text.replace("\r\n", "\n");
     blake3::hash(plain.trim_end().as_bytes()).to_hex().chars().take(32).collect()
@@ -169,7 +172,7 @@ impl UserRule {
         };
         let name: String = self.name.chars().filter(|c| !c.is_control()).collect();
         let mut text = format!("# {name}\r\nif {test} {{\r\n");
-        // flags first: they are for where the message goes afterwards
+        // Flags are added first, because they apply only to the actions that follow.
         let marks = self.actions.iter().filter_map(|action| match action {
             Action::Read => Some("\\\\Seen"),
             Action::Flag => Some("\\\\Flagged"),
@@ -236,7 +239,7 @@ impl Away {
         if !self.from.is_empty() && !self.until.is_empty() && self.from > self.until {
             return Err("the last day is before the first one".to_owned());
         }
-        // 10 is sure to be spam
+        // A `spamtest` value of 10 means that the message is definitely spam.
         tests.push("not spamtest :value \"ge\" :comparator \"i;ascii-numeric\" \"10\"".to_owned());
         let subject = match self.subject.trim() {
             "" => String::new(),

@@ -1,6 +1,8 @@
-//! Rules of the administrator for mail from outside. The first that takes, sets aside or refuses ends the list; points go on.
+//! Administrator rules for inbound mail. Evaluation stops at the first rule that accepts, junks or
+//! rejects the message, and continues after rules that only add points.
 //!
-//! A rule that names a kind of attachment is about such files alone: it takes the place of the setting for them, and the message is judged as ever.
+//! A rule that names an attachment class applies only to such files. It overrides the setting for
+//! that class, and the message is otherwise filtered as usual.
 
 use std::collections::HashMap;
 
@@ -12,55 +14,56 @@ use uuid::Uuid;
 use super::{Condition, Seen};
 use crate::attachments::Kind;
 
-/// What a rule does.
+/// The action of a mail rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Decision {
-    /// It is wanted, whatever else is said of it.
+    /// Accepts the message, whatever its spam score.
     #[default]
     Take,
-    /// Into the folder for spam.
+    /// Delivers the message to the Junk folder.
     Junk,
-    /// Its sender is told that nobody gets it.
+    /// Rejects the message, so that the sender is notified that it was not delivered.
     Refuse,
-    /// Only [`MailRule::points`].
+    /// Only adds `points` to the spam score.
     Rate,
 }
 
-/// A rule.
+/// An administrator's mail rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MailRule {
-    /// For people.
+    /// The display name of the rule.
     pub name: String,
-    /// It is left out.
+    /// Whether the rule is skipped.
     pub disabled: bool,
-    /// It is for attachments of what your users and devices send, not for mail from outside.
+    /// Whether the rule applies to attachments that your users and devices send, instead of to
+    /// inbound mail.
     pub sent: bool,
-    /// One condition is enough; otherwise all must hold.
+    /// Whether one matching condition is enough. Otherwise all conditions must match.
     pub any: bool,
-    /// What must hold.
+    /// The conditions.
     pub conditions: Vec<Condition>,
-    /// What is done then.
+    /// The action to take when the rule matches.
     pub decision: Decision,
-    /// Points that are added to the rating, in tenths.
+    /// The amount that is added to the spam score, in tenths of a point.
     pub points: i32,
 }
 
-/// Most rules.
+/// Maximum number of rules.
 pub const MAX_RULES: usize = 500;
 
-/// What the rules say of a message.
+/// The result of evaluating the mail rules for a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Own {
-    /// The rule that decides, and how.
+    /// The name and action of the rule that stopped the evaluation.
     pub decided: Option<(String, Decision)>,
-    /// Rules that add points.
+    /// The name and points of each matching rule that adds to the score.
     pub rated: Vec<(String, i32)>,
 }
 
 impl MailRule {
-    /// What is wrong with it, in words.
+    /// Returns an error message if the rule is invalid.
     pub fn problem(&self) -> Option<String> {
         if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
             return Some("a rule needs a name of one line".to_owned());
@@ -96,7 +99,9 @@ impl MailRule {
 
     fn holds(&self, seen: &Seen<'_>, groups: &Groups, file: Option<Kind>) -> bool {
         let mut all = self.conditions.iter();
-        // one more recipient neither gets round a rule nor shares in a favour
+        // A lenient rule needs all users concerned to be in the group, and a strict rule needs only
+        // one. An additional recipient therefore neither evades a restriction nor shares an
+        // exemption.
         let is_favour = match self.decision {
             Decision::Take => true,
             Decision::Rate => file.is_some() || self.points < 0,
@@ -115,10 +120,11 @@ impl MailRule {
     }
 }
 
-/// Of the groups that rules name and that have some of the people concerned: whether they have all of them.
+/// For each group that a rule names and that contains at least one of the users concerned, whether
+/// it contains all of them.
 type Groups = HashMap<String, bool>;
 
-/// The rules for one message, with nothing left to ask the directory.
+/// The rules for one message, with all directory lookups already resolved.
 #[derive(Clone, Debug, Default)]
 pub struct InUse {
     rules: Vec<MailRule>,
@@ -126,7 +132,9 @@ pub struct InUse {
 }
 
 impl InUse {
-    /// Those for sent mail, or for mail from outside. `has` says of a group whether it has all the people concerned or some; `None`: nobody.
+    /// Loads the rules for outbound mail if `sent` is true, and otherwise those for inbound mail.
+    /// `membership` returns whether a group contains all of the users concerned or only some, and
+    /// `None` if it contains none.
     pub fn of(directory: &Directory, sent: bool, has: impl Fn(&str) -> Option<bool>) -> Self {
         let mut rules = mail_rules(directory);
         rules.retain(|rule| rule.sent == sent && !rule.disabled);
@@ -141,12 +149,11 @@ impl InUse {
         Self { rules, groups }
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
-    /// Looks at a message.
+    /// Evaluates all rules except the attachment rules.
     pub fn look(&self, seen: &Seen<'_>) -> Own {
         let mut own = Own::default();
         let holds = |rule: &&MailRule| !rule.is_for_files() && rule.holds(seen, &self.groups, None);
@@ -160,20 +167,20 @@ impl InUse {
         own
     }
 
-    /// The first rule about a kind of file in this message.
+    /// Returns the first matching rule for an attachment of this class.
     pub fn for_file(&self, seen: &Seen<'_>, kind: Kind) -> Option<&MailRule> {
         let mut rules = self.rules.iter();
         rules.find(|rule| rule.names(kind) && rule.holds(seen, &self.groups, Some(kind)))
     }
 }
 
-/// The rules of the administrator.
+/// Returns the administrator's mail rules.
 pub fn mail_rules(directory: &Directory) -> Vec<MailRule> {
     let text = directory.document(Space::MailRules, Uuid::nil().as_bytes());
     text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }
 
-/// The change that replaces them.
+/// Returns the directory change that replaces the mail rules.
 pub fn set_mail_rules(rules: &[MailRule]) -> Change {
     let value = serde_json::to_string(rules).ok().filter(|_| !rules.is_empty());
     Change::PutDocument { space: Space::MailRules, key: Uuid::nil().as_bytes().to_vec(), value }

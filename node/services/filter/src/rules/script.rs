@@ -1,4 +1,5 @@
-//! Sieve (RFC 5228): compiled and run without IO. The only file that knows the crate that does it.
+//! Compiles and runs Sieve scripts (RFC 5228) without I/O. This is the only module that uses the
+//! interpreter crate.
 
 use std::sync::{Arc, LazyLock};
 
@@ -10,24 +11,28 @@ use sieve::{
 
 use super::{UserRules, answer, strings};
 
-/// Longest script in bytes.
+/// Maximum size of a script, in bytes.
 pub const MAX_SCRIPT: usize = 64 << 10;
-/// Longest one that the pages write, with their rules in it.
+/// Maximum size of a script that the web UI generates, including its embedded rules.
 const MAX_WRITTEN: usize = 192 << 10;
-/// Instructions of one run.
+/// Maximum number of instructions in one run.
 const MAX_STEPS: usize = 20_000;
-/// Cloud services write many; circles are found by other means.
+/// Maximum number of `Received` fields. Cloud services add many, and mail loops are detected by
+/// other means.
 const MAX_HOPS: usize = 100;
-/// Addresses that one message is forwarded to by a user's rules.
+/// Maximum number of addresses to which a user's rules may redirect one message.
 const MAX_FORWARDS: usize = 5;
-/// Events of one run, so that a script which asks for ever ends.
+/// Maximum number of interpreter events in one run, so that a script that keeps making requests
+/// terminates.
 const MAX_EVENTS: usize = 200;
-/// Scripts of others that one includes.
+/// Maximum number of scripts that one script may include.
 const MAX_INCLUDES: usize = 10;
-/// The environment item (RFC 5183) that is "yes" or "no" according to [`Mail::is_internal`].
+/// The environment item (RFC 5183) that is "yes" or "no" according to [`SieveInput::is_internal`].
 pub(super) const INTERNAL: &str = "vnd.posthouse.internal";
 
-/// Rewriting a message would break its signatures, and let people forge fields of ours; the others ask for what is not there.
+/// The extensions that scripts may not use. Those that rewrite a message would break its signatures
+/// and let users forge our header fields. The others need features that this server does not
+/// provide.
 const REFUSED: &[Capability] = &[
     Capability::EditHeader,
     Capability::Replace,
@@ -57,7 +62,7 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
         .with_vacation_default_subject("Automatic reply")
 });
 
-/// What scripts may use, as ManageSieve lists it.
+/// Returns the supported extensions in the format of the ManageSieve capability list.
 pub fn extensions() -> String {
     let mut names: Vec<String> = Capability::all()
         .iter()
@@ -69,15 +74,15 @@ pub fn extensions() -> String {
     names.join(" ")
 }
 
-/// A script that can be run.
+/// A compiled Sieve script.
 #[derive(Clone, Debug)]
 pub struct Script(Arc<Sieve>);
 
 impl Script {
-    /// Reads a script. The error says where it is wrong.
+    /// Compiles a script. The error gives the position of the problem.
     ///
-    /// A script that the forms generated is generated again from the rules that it records, so that
-    /// scripts stored by earlier releases behave like new ones.
+    /// A script that the web UI generated is generated again from the rules that it records, so
+    /// that scripts stored by earlier releases behave like new ones.
     pub fn compile(text: &str) -> Result<Self, String> {
         if text.len() > MAX_WRITTEN {
             return Err(format!("a script has at most {MAX_SCRIPT} bytes"));
@@ -92,7 +97,8 @@ impl Script {
             format!("line {}, character {}: {error}", error.line_num(), error.line_pos())
         })?;
         let script = Self(Arc::new(compiled));
-        // what it requires shows when it runs
+        // Unsupported `require` arguments are reported only at run time, so the script is run once
+        // on an empty message.
         let nothing = Mail {
             message: b"\r\n",
             sender: "",
@@ -107,43 +113,44 @@ impl Script {
     }
 }
 
-/// A message for somebody's rules.
+/// A message and its delivery context, on which a script runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Mail<'a> {
-    /// As it is stored.
+    /// The message as it is stored.
     pub message: &'a [u8],
-    /// Envelope sender.
+    /// The envelope sender.
     pub sender: &'a str,
-    /// The address that it came for.
+    /// The envelope recipient.
     pub recipient: &'a str,
-    /// The address of the owner that the message itself names; empty: none.
+    /// The owner's address that appears in the message header, or empty if there is none.
     pub named: &'a str,
-    /// Main address of the owner.
+    /// The primary address of the script's owner.
     pub owner: &'a str,
-    /// It was found to be spam.
+    /// The message was classified as spam.
     pub is_junk: bool,
-    /// An authenticated colleague of the owner submitted it.
+    /// An authenticated user of the owner's organisation submitted the message.
     pub is_internal: bool,
 }
 
-/// A folder, by name or by use.
+/// The target of a `fileinto` action, identified by name or by special use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FolderNamed {
-    /// Full name.
+    /// The full folder name.
     pub name: String,
-    /// Use such as `\Junk`, which counts more than the name.
+    /// A special-use attribute such as `\Junk`, which takes precedence over the name.
     pub purpose: Option<String>,
-    /// It is made if it is not there.
+    /// Whether the folder is created if it does not exist.
     pub create: bool,
 }
 
-/// What a script wants to know.
+/// Answers the queries that a running script makes.
 pub trait Answers {
-    /// Whether there is a folder of this name or use.
+    /// Returns whether a folder with this name or special use exists.
     fn has_folder(&self, name: &str) -> bool;
-    /// Whether something was done before, as [`Ruled::once`] noted it.
+    /// Returns whether this id was recorded earlier from [`SieveResult::duplicate_ids`].
     fn has_done(&self, id: &str) -> bool;
-    /// Another script: of the owner, or (`global`) of the administrator.
+    /// Returns a script to include: the administrator's if `global` is true, and otherwise the
+    /// owner's.
     fn script(&self, name: &str, global: bool) -> Option<Script>;
 }
 
@@ -163,52 +170,51 @@ impl Answers for Nothing {
     }
 }
 
-/// Something that is done with a message.
+/// An action that a script requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// It goes where it would have gone anyway.
+    /// Delivers the message to its default folder.
     Keep {
-        /// Flags as IMAP writes them.
+        /// The flags, in IMAP syntax.
         flags: Vec<String>,
     },
-    /// Into a folder.
+    /// Delivers the message to a folder.
     File {
-        /// Which.
         folder: FolderNamed,
-        /// Flags as IMAP writes them.
+        /// The flags, in IMAP syntax.
         flags: Vec<String>,
     },
-    /// To another address.
+    /// Forwards the message to another address.
     Forward(String),
-    /// An automatic reply.
+    /// Sends an automatic reply.
     Answer {
-        /// To whom.
+        /// The recipient of the reply.
         to: String,
-        /// The whole message.
+        /// The complete reply.
         message: Vec<u8>,
     },
-    /// The script refuses it, with these words.
+    /// Rejects the message with this reason.
     Reject(String),
 }
 
-/// What came of a script. Without any [`Act`] the message is thrown away.
+/// The result of running a script. If there is no [`SieveAction`], the message is discarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ruled {
-    /// In their order.
+    /// The actions, in execution order.
     pub acts: Vec<Act>,
-    /// What is to be remembered as done, and for how many seconds.
+    /// The ids to record for duplicate tracking, each with its lifetime in seconds.
     pub once: Vec<(String, u64)>,
 }
 
 impl Ruled {
-    /// The script had nothing to say.
+    /// Returns whether the only action is a keep without flags.
     pub fn is_silent(&self) -> bool {
         matches!(self.acts.as_slice(), [Act::Keep { flags }] if flags.is_empty())
     }
 }
 
 impl Script {
-    /// Runs it. The error is for its owner.
+    /// Runs the script. The error message is intended for the script's owner.
     pub fn run(&self, mail: &Mail<'_>, answers: &dyn Answers) -> Result<Ruled, String> {
         let Some(parsed) = MessageParser::new().parse(mail.message) else {
             return Ok(Ruled { acts: vec![Act::Keep { flags: Vec::new() }], ..Ruled::default() });
@@ -285,7 +291,7 @@ impl Script {
             ruled.acts.retain(|act| !matches!(act, Act::Answer { .. }));
         }
         if !ruled.acts.iter().any(|act| matches!(act, Act::Answer { .. })) {
-            // nobody was answered, so the next one may be
+            // No reply was sent, so the sender's next message may still receive one.
             ruled.once.retain(|(id, _)| !id.starts_with("_v"));
         }
         Ok(ruled)
@@ -304,12 +310,12 @@ fn explain(error: &sieve::runtime::RuntimeError) -> String {
     }
 }
 
-/// A text as Sieve writes it.
+/// Formats text as a Sieve quoted string.
 pub(super) fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Several texts as Sieve writes them.
+/// Formats texts as a Sieve string list.
 pub(super) fn quoted_list<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     let all: Vec<String> = texts.map(quoted).collect();
     match all.as_slice() {

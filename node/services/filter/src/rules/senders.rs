@@ -1,4 +1,4 @@
-//! Whose mail is always or never wanted: by everybody, in a domain, or by one user.
+//! Sender allow and block lists: global, per domain and per user.
 
 use std::net::IpAddr;
 
@@ -12,38 +12,40 @@ const FORMS: &str = "Enter an address (anna@example.com), a domain (example.com,
     *@example.com), an IP address or network (192.0.2.0/24), or an existing network group (@name). \
     Other wildcards are not supported.";
 
-/// Addresses, domains with all below them, networks, and groups of networks (`@name`).
+/// An allow list and a block list. Entries are addresses, domains (including their subdomains),
+/// networks and network groups (`@name`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct SenderList {
-    /// Always taken, if it is proven to come from there.
+    /// Senders whose mail is always accepted, provided that it is authenticated as coming from
+    /// them.
     pub allow: Vec<String>,
-    /// Never taken.
+    /// Senders whose mail is never accepted.
     pub block: Vec<String>,
 }
 
-/// What a list says of a sender.
+/// The list on which a sender was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listed {
-    /// Always taken.
+    /// The sender is on the allow list.
     Allowed,
-    /// Never taken.
+    /// The sender is on the block list.
     Blocked,
 }
 
-/// Who has sent a message, as far as lists go.
+/// The identities of a sender that list entries are matched against.
 #[derive(Clone, Copy, Debug)]
 pub struct Who<'a> {
-    /// Address of the client.
+    /// The client's IP address.
     pub client: IpAddr,
-    /// Addresses that the message names: of the envelope and of `From`.
+    /// The envelope sender and the addresses in `From`.
     pub addresses: &'a [String],
-    /// The domain that it is proven to come from.
+    /// The domain from which the message is authenticated to come.
     pub proven: Option<&'a str>,
 }
 
 impl SenderList {
-    /// Most entries of each kind.
+    /// Maximum number of entries in each of the two lists.
     pub const MAX: usize = 2_000;
 
     /// Validates the entries and returns them as they are stored. `@name` is a network group if
@@ -71,7 +73,7 @@ impl SenderList {
         Ok(Self { allow: tidy("allow", self.allow)?, block: tidy("block", self.block)? })
     }
 
-    /// What it says. What is closest counts; who is on both lists is allowed.
+    /// Looks up a sender. A sender that is on both lists is allowed.
     pub fn look(&self, who: &Who<'_>) -> Option<Listed> {
         let addresses: Vec<String> = who.addresses.iter().map(|one| comparable(one)).collect();
         let is_proven = |address: &&String| {
@@ -129,7 +131,7 @@ fn is_top_level_domain(label: &str) -> bool {
         || psl::suffix(format!("co.{label}").as_bytes()).is_some_and(|suffix| suffix.is_known())
 }
 
-/// An address or domain in lower case, with an internationalized domain as A-labels.
+/// Returns an address or domain in lower case, with an internationalised domain as A-labels.
 fn comparable(text: &str) -> String {
     let text = text.to_lowercase();
     let (local, host) = text.split_at(text.rfind('@').map_or(0, |at| at + 1));
@@ -141,26 +143,26 @@ fn comparable(text: &str) -> String {
 fn covers(entry: &str, address: &str) -> bool {
     match entry.contains('@') {
         true => address == entry,
-        // a group without networks
+        // An empty entry results from a network group without networks.
         false if entry.is_empty() => false,
         false => address.rsplit_once('@').is_some_and(|(_, host)| is_below(host, entry)),
     }
 }
 
-/// Whether a host is a domain, or lies below it.
+/// Returns whether the host is the domain or one of its subdomains.
 fn is_below(host: &str, domain: &str) -> bool {
     let host = host.to_lowercase();
     let rest = host.strip_suffix(&domain.to_lowercase());
     rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
-/// The list of an account, of a domain, or (nought) of all.
+/// Returns the sender list of an account or a domain, or the global list for the nil UUID.
 pub fn sender_list(directory: &Directory, owner: Uuid) -> SenderList {
     let text = directory.document(Space::SenderList, owner.as_bytes());
     text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }
 
-/// The same with the networks of its groups in place of their names.
+/// Returns the same list as [`sender_list`], with network groups expanded to their networks.
 pub fn senders_in_use(directory: &Directory, owner: Uuid) -> SenderList {
     let mut list = sender_list(directory, owner);
     for entry in list.allow.iter_mut().chain(&mut list.block).filter(|one| one.starts_with('@')) {
@@ -169,7 +171,7 @@ pub fn senders_in_use(directory: &Directory, owner: Uuid) -> SenderList {
     list
 }
 
-/// The change that replaces it.
+/// Returns the directory change that replaces the owner's sender list.
 pub fn set_sender_list(owner: Uuid, list: &SenderList) -> Change {
     let value = serde_json::to_string(list).ok().filter(|_| *list != SenderList::default());
     Change::PutDocument { space: Space::SenderList, key: owner.as_bytes().to_vec(), value }

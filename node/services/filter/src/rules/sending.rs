@@ -1,21 +1,22 @@
-//! Accounts that may not write to outside: they went on far beyond their limit, as stolen ones do.
+//! Blocks external mail from accounts that far exceeded their sending limit, as compromised
+//! accounts do.
 
 use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Change, Directory};
 
-/// Name of their space among what the directory keeps for a time.
+/// The ephemeral space of the directory that stores the locks.
 const SPACE: &str = "sending locked";
-/// How long a lock lasts that nobody ends.
+/// How long a lock lasts unless it is lifted.
 const LOCKED: Duration = Duration::from_secs(400 * 24 * 3600);
 
-/// Whether it is one of them.
+/// Returns whether the account is blocked from sending external mail.
 pub fn is_locked(directory: &Directory, account: AccountId) -> bool {
     directory.ephemeral(SPACE, account.0.as_bytes()).is_some()
 }
 
-/// The change that locks an account, or ends that.
+/// Returns the directory change that locks or unlocks an account.
 pub fn set_locked(account: AccountId, locked: bool, now: Timestamp) -> Change {
     Change::PutEphemeral {
         space: SPACE.to_owned(),

@@ -64,7 +64,7 @@ fn starts_with(text: &str, prefix: &str) -> bool {
     text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
-/// The length of the comment, word or single character at the start of `text`.
+/// Returns the length of the comment, word or single character at the start of `text`.
 fn token_length(text: &str) -> usize {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let end = match text.chars().next() {
@@ -76,7 +76,8 @@ fn token_length(text: &str) -> usize {
     end.unwrap_or(text.len())
 }
 
-/// The length of the multi-line string at the start of `text`, including the line that ends it.
+/// Returns the length of the multi-line string at the start of `text`, including the line that ends
+/// it.
 fn multi_line_length(text: &str) -> usize {
     let mut length = 0;
     for line in text.split_inclusive('\n') {

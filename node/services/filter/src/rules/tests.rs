@@ -17,7 +17,7 @@ impl Answers for Known {
             "other" => "discard;".to_owned(),
             "ping" => "require \"include\"; include \"pong\";".to_owned(),
             "pong" => "require \"include\"; include \"ping\";".to_owned(),
-            // each one includes two that nobody has seen yet
+            // Each script includes two further scripts with new names.
             _ if name.starts_with("tree") => {
                 format!("require \"include\"; include \"{name}0\"; include \"{name}1\";")
             }

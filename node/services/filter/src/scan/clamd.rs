@@ -1,12 +1,13 @@
-//! `INSTREAM` of ClamAV's daemon: pieces with their length before them, and a length of nought at the end.
+//! The `INSTREAM` command of clamd, which takes length-prefixed chunks followed by a length of
+//! zero.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{Pipe, Scanned};
 
-/// Bytes of a piece.
+/// The size of a chunk, in bytes.
 const PIECE: usize = 64 << 10;
-/// Longest answer.
+/// Maximum size of a response, in bytes.
 const MAX_ANSWER: u64 = 4096;
 
 pub(super) async fn scan(mut pipe: Box<dyn Pipe>, message: &[u8]) -> Result<Scanned, String> {
@@ -19,7 +20,8 @@ pub(super) async fn scan(mut pipe: Box<dyn Pipe>, message: &[u8]) -> Result<Scan
         pipe.write_all(&[0; 4]).await?;
         pipe.flush().await
     };
-    // it hangs up on what is too large for it, and says so before
+    // clamd disconnects if the message is too large, but responds first, so the response is read
+    // even after a write error.
     let sent: std::io::Result<()> = sent.await;
     let mut answer = Vec::new();
     let read = (&mut pipe).take(MAX_ANSWER).read_to_end(&mut answer).await;

@@ -1,10 +1,10 @@
-//! RESPMOD of ICAP (RFC 3507): the message as the body of an answer that a made-up web server gives.
+//! ICAP RESPMOD (RFC 3507). The message is submitted as the body of a synthetic HTTP response.
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use super::{Place, Scanned, place::Pipe};
 
-/// Most bytes of the head of an answer.
+/// Maximum size of a response header, in bytes.
 const MAX_HEAD: u64 = 64 << 10;
 
 pub(super) async fn scan(
@@ -47,7 +47,7 @@ async fn read(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<Scanne
     match (status, found) {
         (204, _) => return Ok(Scanned::Clean),
         (200 | 201, Some(found)) => {
-            // Type=0; Resolution=2; Threat=Name;
+            // The value has the form `Type=0; Resolution=2; Threat=Name;`.
             let threat = found.split(';').find_map(|part| part.trim().strip_prefix("Threat="));
             return Ok(Scanned::Found(threat.unwrap_or(&found).trim().to_owned()));
         }
@@ -55,7 +55,7 @@ async fn read(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<Scanne
         (404, _) => return Err("there is no such service".to_owned()),
         (status, _) => return Err(format!("it answers with code {status}")),
     }
-    // a server that always sends the message back: is it the same one?
+    // Some servers always return the message, which is clean if it is unchanged.
     let parts = field(&["encapsulated"]).unwrap_or_default();
     if parts.contains("req-hdr") {
         head(pipe).await?;
@@ -65,7 +65,7 @@ async fn read(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<Scanne
     Ok(if same { Scanned::Clean } else { Scanned::Found("the scanner has changed it".to_owned()) })
 }
 
-/// Code and fields, with names in small letters.
+/// Reads the status code and the header fields, with field names in lower case.
 async fn head(pipe: &mut BufReader<Box<dyn Pipe>>) -> Result<(u16, Vec<(String, String)>), String> {
     let mut left = pipe.take(MAX_HEAD);
     let (mut status, mut fields) = (None, Vec::new());
@@ -77,7 +77,7 @@ async fn head(pipe: &mut BufReader<Box<dyn Pipe>>) -> Result<(u16, Vec<(String, 
             (0, _) => return Err("its answer is not complete".to_owned()),
             (_, None) => {
                 let code = line.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok());
-                // the head of a request has none
+                // The header of an encapsulated request has no status code.
                 status = Some(code.unwrap_or(0));
             }
             (_, Some(status)) if line.is_empty() => return Ok((status, fields)),
@@ -90,7 +90,7 @@ async fn head(pipe: &mut BufReader<Box<dyn Pipe>>) -> Result<(u16, Vec<(String, 
     }
 }
 
-/// Whether a body in pieces is what was sent.
+/// Reads a chunked body and returns whether it equals `sent`.
 async fn body(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<bool, String> {
     let broken = |error: std::io::Error| error.to_string();
     let mut rest = sent;

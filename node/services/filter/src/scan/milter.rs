@@ -1,5 +1,6 @@
-//! The protocol of mail filters, version 6: what a mail server tells them step by step, all at once here, because the message is complete.
-//! What they want changed is not done: it would break signatures.
+//! A client for the milter protocol, version 6. All steps are sent together, because the message is
+//! already complete. Modifications that the milter requests are not applied, because they would
+//! break signatures.
 
 use std::net::IpAddr;
 
@@ -9,16 +10,18 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::{Letter, Scanned, place::Pipe};
 
 const VERSION: u32 = 6;
-/// What a filter may ask for: added, changed fields and quarantine, which are passed over, or taken as a find.
+/// The actions that a milter may request. Added and changed header fields are ignored, and
+/// quarantine counts as a detection.
 const ACTIONS: u32 = 0x31;
-/// Steps that a filter may leave out, or not answer.
+/// The protocol flags with which a milter may skip steps or omit their replies.
 const STEPS: u32 = 0x1f_ffff;
-/// Largest piece of a body.
+/// Maximum size of a body chunk, in bytes.
 const PIECE: usize = 65_535;
-/// Largest answer.
+/// Maximum size of a response, in bytes.
 const MAX_ANSWER: usize = 1 << 20;
 
-/// A step: its letter, the bit with which a filter leaves it out, and the one with which it does not answer it.
+/// A protocol step: its command code, the flag with which a milter skips it, and the flag with
+/// which a milter omits the reply.
 struct Step(u8, u32, u32);
 
 const CONNECT: Step = Step(b'C', 0x1, 0x1000);
@@ -35,7 +38,7 @@ struct Talk {
     steps: u32,
 }
 
-/// What a filter has decided before the end.
+/// The result, if the milter has decided before the end of the message.
 type Decided = Option<Result<Scanned, String>>;
 
 impl Talk {
@@ -67,9 +70,9 @@ impl Talk {
         }
         loop {
             match self.answer().await? {
-                // it is still thinking
+                // This is a progress notification: the milter is still working.
                 (b'p', _) => {}
-                // of this step, it has seen enough
+                // The milter wants to skip the rest of this step.
                 (b's', _) => {
                     self.steps |= step.1;
                     return Ok(None);
@@ -80,7 +83,7 @@ impl Talk {
     }
 }
 
-/// `None`: it wants to see more.
+/// Interprets a response. Returns `None` if the milter has not decided yet.
 fn decided(letter: u8, data: &[u8]) -> Decided {
     let text = || {
         let text = String::from_utf8_lossy(data).trim_end_matches('\0').to_owned();

@@ -1,4 +1,5 @@
-//! Where a scanner or a filter is: `clamd://host:3310`, `clamd:/run/clamav/clamd.ctl`, `icap://host:1344/service`.
+//! The address of a virus scanner or spam filter: `clamd://host:3310`,
+//! `clamd:/run/clamav/clamd.ctl` or `icap://host:1344/service`.
 
 use std::fmt;
 
@@ -7,18 +8,18 @@ use tokio::{
     net::{TcpStream, UnixStream},
 };
 
-/// How it is spoken to.
+/// The protocol that a scanner speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// ClamAV's daemon.
+    /// The protocol of ClamAV's daemon.
     Clamd,
-    /// RFC 3507.
+    /// ICAP (RFC 3507).
     Icap,
-    /// The protocol of mail filters, version 6.
+    /// The milter protocol, version 6.
     Milter,
-    /// HTTP of rspamd.
+    /// The HTTP API of rspamd.
     Rspamd,
-    /// SpamAssassin's daemon.
+    /// The protocol of SpamAssassin's daemon.
     Spamd,
 }
 
@@ -31,20 +32,19 @@ impl Kind {
         ("spamd", Self::Spamd, 783),
     ];
 
-    /// Whether it looks for viruses.
+    /// Returns whether the protocol is used for virus scanning, as opposed to spam scoring.
     pub const fn is_scanner(self) -> bool {
         matches!(self, Self::Clamd | Self::Icap | Self::Milter)
     }
 }
 
-/// Where one is.
+/// The address of a virus scanner or spam filter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// How it is spoken to.
     pub kind: Kind,
-    /// `host:port`, or the path of a socket.
+    /// `host:port`, or the path of a Unix socket.
     pub address: String,
-    /// Name of the service, for ICAP.
+    /// The ICAP service name.
     pub service: String,
     text: String,
 }
@@ -55,13 +55,13 @@ impl fmt::Display for Place {
     }
 }
 
-/// Both ways of a connection.
+/// A bidirectional connection to a scanner.
 pub(crate) trait Pipe: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Pipe for T {}
 
 impl Place {
-    /// Reads a list with commas between them. The error names what is none.
+    /// Parses a comma-separated list of addresses. The error names the invalid entry.
     pub fn list(text: &str) -> Result<Vec<Self>, String> {
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
         parts

@@ -1,4 +1,4 @@
-//! Filters that rate mail: rspamd by HTTP, SpamAssassin's daemon by its own protocol.
+//! Clients for external spam filters: rspamd over HTTP, and SpamAssassin over the spamd protocol.
 
 use serde::Deserialize;
 use tokio::{
@@ -9,17 +9,18 @@ use tokio::{
 use super::{Kind, Letter, Pipe, Place};
 use crate::rating::Points;
 
-/// Largest answer.
+/// Maximum size of a response, in bytes.
 const MAX_ANSWER: u64 = 1 << 20;
-/// Most names of rules that are kept.
+/// Maximum number of rule names that are kept.
 const MAX_RULES: usize = 5;
 
-/// What such a filter says.
+/// The result of an external spam filter.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rated {
-    /// Its points as ours: at its limit for spam they are [`crate::rating::JUNK`].
+    /// The score, scaled so that the filter's spam threshold corresponds to
+    /// [`crate::spam_score::JUNK_THRESHOLD`].
     pub points: Points,
-    /// Names of its weightiest rules.
+    /// The names of the rules that contributed most.
     pub rules: Vec<String>,
 }
 
@@ -33,13 +34,13 @@ impl Rated {
     }
 }
 
-/// Asks it, until then at the latest.
+/// Connects to the filter and requests a score, with a timeout at `deadline`.
 pub async fn rate(place: &Place, letter: &Letter<'_>, until: Instant) -> Result<Rated, String> {
     let asked = async { ask(place, place.connect().await?, letter).await };
     timeout_at(until, asked).await.unwrap_or_else(|_| Err("it takes too long".to_owned()))
 }
 
-/// Asks a filter at the other end of a connection.
+/// Requests a score over an open connection to a filter.
 pub(crate) async fn ask(
     place: &Place,
     pipe: Box<dyn Pipe>,
@@ -62,7 +63,7 @@ async fn exchange(mut pipe: Box<dyn Pipe>, head: &str, message: &[u8]) -> Result
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
-/// A value that cannot end its line.
+/// Removes control characters, so that a value cannot end its header line.
 fn line(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).collect()
 }
@@ -110,7 +111,7 @@ async fn spamd(pipe: Box<dyn Pipe>, letter: &Letter<'_>) -> Result<Rated, String
     understand(&answer).ok_or_else(|| answer.lines().next().unwrap_or("it says nothing").to_owned())
 }
 
-/// `Spam: True ; 7.5 / 5.0`, and the names of the rules behind an empty line.
+/// Parses `Spam: True ; 7.5 / 5.0`, and the rule names that follow the blank line.
 fn understand(answer: &str) -> Option<Rated> {
     let (head, body) = answer.split_once("\r\n\r\n")?;
     head.lines().next()?.contains(" 0 ").then_some(())?;

@@ -1,4 +1,4 @@
-//! Against servers of the test that answer with what real ones were seen to say.
+//! Tests against mock servers that replay the responses of real scanners.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -17,7 +17,7 @@ fn letter() -> Letter<'static> {
     Letter { client, helo: "mx.x.test", sender: "a@x.test", recipients: &[], message: MESSAGE }
 }
 
-/// Takes connections, reads until `end` came, answers, and hangs up. Counts them.
+/// Starts a server that reads from each connection up to `end`, sends `response` and disconnects.
 async fn server(end: &'static [u8], answer: &'static [u8]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -86,7 +86,7 @@ async fn a_milter_is_told_what_it_wants_to_know() {
             let letter = packet[0] as char;
             steps.push(letter);
             let answer: &[u8] = match letter {
-                // no HELO, and no answer to fields
+                // The milter skips HELO and does not reply to header fields.
                 'O' => &[0, 0, 0, 13, b'O', 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 0x82],
                 'L' => continue,
                 'E' => b"\0\0\0\x14y550 5.7.1 no thanks\0",
@@ -113,12 +113,12 @@ async fn a_scanner_that_is_down_loses_no_mail_and_holds_none_for_ever() {
     assert!(matches!(scan(None).await, Scanned::NotNow(_)));
     assert!(scanners.problem(&places).is_some());
     assert!(matches!(scan(Some(Duration::ZERO)).await, Scanned::Missed(_)));
-    // the next one of the list answers
+    // The next scanner in the list responds.
     let works = server(&[0; 4], b"stream: OK\0").await;
     let places = Place::list(&format!("{closed}, clamd://{works}")).unwrap();
     let found = scanners.scan(&places, &letter(), None, soon()).await;
     assert_eq!((found, scanners.problem(&places)), (Scanned::Clean, None));
-    // and what it said is remembered
+    // The result is now cached.
     assert_eq!(scan(None).await, Scanned::Clean);
 }
 

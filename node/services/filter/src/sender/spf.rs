@@ -1,6 +1,7 @@
-//! Whether a client may send for a domain (RFC 7208).
+//! Evaluates SPF (RFC 7208).
 //!
-//! Ours because the crates that do it were wrong in dozens of the cases of the open test suite, or ended in a panic.
+//! SPF is implemented here because the available crates failed dozens of cases of the OpenSPF test
+//! suite, or panicked.
 
 mod dns;
 mod macros;
@@ -16,28 +17,28 @@ pub use record::Record;
 
 use super::Outcome;
 
-/// Most mechanisms of all records together that ask DNS (§4.6.4).
+/// Maximum number of terms that cause DNS lookups, across all records (§4.6.4).
 const MAX_QUESTIONS: usize = 10;
-/// Most of them that find nothing.
+/// Maximum number of lookups that return no records.
 const MAX_EMPTY: usize = 2;
-/// Most hosts of a domain, and names of an address.
+/// Maximum number of MX hosts of a domain, and of PTR names of an address.
 const MAX_HOSTS: usize = 10;
-/// Longest name in DNS.
+/// Maximum length of a domain name.
 const MAX_NAME: usize = 253;
 
-/// What DNS has; an error is the outcome of the whole check.
+/// The records that a lookup returns. An error is the result of the whole check.
 type Found<T> = Result<Vec<T>, Outcome>;
 
-/// What is asked of DNS. Names that do not exist have nothing.
+/// The DNS lookups that SPF needs. A name that does not exist yields no records.
 pub(super) trait Names: Sync {
     fn texts(&self, name: &str) -> impl Future<Output = Found<Vec<u8>>> + Send;
-    /// Those of IPv6 or of IPv4.
+    /// Looks up AAAA records if `v6` is true, and otherwise A records.
     fn addresses(&self, name: &str, v6: bool) -> impl Future<Output = Found<IpAddr>> + Send;
     fn exchanges(&self, name: &str) -> impl Future<Output = Found<String>> + Send;
     fn names_of(&self, address: IpAddr) -> impl Future<Output = Found<String>> + Send;
 }
 
-/// Checks an envelope sender, or what a client calls itself.
+/// Checks a MAIL FROM or HELO identity.
 pub(super) async fn check<N: Names>(
     names: &N,
     client: IpAddr,
@@ -64,18 +65,18 @@ struct Check<'a, N> {
     client: IpAddr,
     helo: &'a str,
     local: &'a str,
-    /// Of the sender.
+    /// The sender's domain.
     domain: &'a str,
     questions: usize,
     empty: usize,
-    /// Names of the client that lead back to it, if they have been asked for.
+    /// The client's forward-confirmed PTR names, once they have been looked up.
     proven: Option<Vec<String>>,
 }
 
 type Checked<'a> = Pin<Box<dyn Future<Output = Result<Outcome, Outcome>> + Send + 'a>>;
 
 impl<N: Names> Check<'_, N> {
-    /// What the record of a domain says (§4). An error ends the whole check.
+    /// Evaluates the record of a domain (`check_host()`, §4). An error ends the whole check.
     fn host(&mut self, domain: String) -> Checked<'_> {
         Box::pin(async move {
             if !is_domain(&domain) {
@@ -167,7 +168,7 @@ impl<N: Names> Check<'_, N> {
         addresses.iter().any(|address| is_in(self.client, *address, bits))
     }
 
-    /// A name with its gaps filled, or the domain itself.
+    /// Expands the macros in a domain-spec. Returns `domain` if there is no domain-spec.
     async fn name(&mut self, text: Option<&Text>, domain: &str) -> Result<String, Outcome> {
         let Some(text) = text else { return Ok(domain.to_owned()) };
         let mut own = "unknown".to_owned();
@@ -188,7 +189,7 @@ impl<N: Names> Check<'_, N> {
             'v' => "ip6".to_owned(),
             _ => self.helo.to_owned(),
         });
-        // too long a name loses words on its left (§7.3)
+        // A name that is too long is truncated by removing labels from the left (§7.3).
         while name.trim_end_matches('.').len() > MAX_NAME {
             let Some((_, rest)) = name.split_once('.') else { break };
             name = rest.to_owned();
@@ -196,7 +197,8 @@ impl<N: Names> Check<'_, N> {
         Ok(name)
     }
 
-    /// Names of the client that lead back to it. Name servers that do not answer prove nothing.
+    /// Returns the client's forward-confirmed PTR names. A name whose lookup fails is not
+    /// confirmed.
     async fn proven(&mut self) -> Vec<String> {
         if let Some(proven) = &self.proven {
             return proven.clone();
@@ -213,7 +215,8 @@ impl<N: Names> Check<'_, N> {
     }
 }
 
-/// What can have a record: several words, none too long (§4.3).
+/// Returns whether the name can have an SPF record: it must have several labels, none of them empty
+/// or too long (§4.3).
 fn is_domain(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
     name.len() <= MAX_NAME
@@ -229,7 +232,7 @@ fn is_below(name: &str, domain: &str) -> bool {
 }
 
 fn is_in(client: IpAddr, network: IpAddr, bits: u8) -> bool {
-    // without any bits nothing is left to differ
+    // With a prefix length of zero, every address matches.
     let is_same = |differing: u128, width: u32| {
         differing.checked_shr(width.saturating_sub(bits.into())).unwrap_or_default() == 0
     };
@@ -242,7 +245,7 @@ fn is_in(client: IpAddr, network: IpAddr, bits: u8) -> bool {
     }
 }
 
-/// An address as names have it: IPv6 by its digits.
+/// Formats an address for macro expansion. An IPv6 address becomes dot-separated nibbles.
 fn dotted(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),

@@ -20,7 +20,7 @@ use tokio::net::UdpSocket;
 
 use super::*;
 
-/// The folder with second opinions.
+/// Returns the directory that contains the reference implementations and test suites.
 pub(super) fn mail_checks() -> PathBuf {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tools/need-mail-checks");
     let output = Command::new(script).output().unwrap();
@@ -28,7 +28,8 @@ pub(super) fn mail_checks() -> PathBuf {
     String::from_utf8(output.stdout).unwrap().trim().into()
 }
 
-/// A name server with these texts. Names in `broken.test` get SERVFAIL, those in `silent.test` no answer.
+/// Starts a DNS server with these TXT records. Names in `broken.test` get SERVFAIL, and names in
+/// `silent.test` get no response.
 async fn dns(texts: &[(&str, &str)]) -> TokioResolver {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
@@ -163,7 +164,7 @@ async fn what_people_see_is_proven_by_a_signature_or_by_the_way() {
     let signed = signer.sign(MAIL);
     let ends_blank = signer.sign(&format!("{MAIL}\r\n\r\n"));
     for (sender, message, dkim, dmarc) in [
-        // forwarded: another way, the same message
+        // The message was forwarded unchanged with a different envelope sender.
         ("list@other.test", signed.clone(), Some(Outcome::Pass), Outcome::Pass),
         ("a@good.test", MAIL.to_owned(), None, Outcome::Pass),
         ("a@other.test", MAIL.to_owned(), None, Outcome::Fail),
@@ -175,7 +176,7 @@ async fn what_people_see_is_proven_by_a_signature_or_by_the_way() {
             Outcome::Fail,
         ),
         ("a@other.test", signed.replace("@good", "@other"), Some(Outcome::Fail), Outcome::Pass),
-        // spaces that a gateway has added to the end of a relaxed body
+        // A gateway has appended whitespace to a body with relaxed canonicalisation.
         ("a@other.test", format!("{signed}  \r\n \t\r\n"), Some(Outcome::Pass), Outcome::Pass),
         ("a@other.test", ends_blank.clone(), Some(Outcome::Pass), Outcome::Pass),
     ] {
@@ -238,7 +239,7 @@ async fn of_many_signatures_only_some_are_checked() {
     assert!(of(&dns, "a@b", "no header").await.dmarc.domain.is_empty());
 }
 
-/// What dkimpy says of the first two signatures of a message.
+/// Returns dkimpy's verification result for each signature of a message.
 fn dkimpy(texts: &[(&str, &str)], message: &str) -> String {
     const SCRIPT: &str = "
 import dkim, json, os, sys
@@ -263,7 +264,7 @@ print(*map(said, range(count)), sep=', ', end='')
 async fn a_signature_of_a_part_of_the_text_and_a_key_beyond_all_sizes_prove_nobody() {
     let Signer(whole, record) = signer("good.test");
     let part = Signer(whole.body_length(true), record);
-    // RSAPublicKey of 16,384 bits
+    // This is an RSAPublicKey of 16,384 bits.
     let huge =
         [&b"\x30\x82\x08\x0a\x02\x82\x08\x01\x00"[..], &[0xff; 2_048], b"\x02\x03\x01\x00\x01"];
     let huge = format!("v=DKIM1; k=rsa; p={}", base64(&huge.concat()));

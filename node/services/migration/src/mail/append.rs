@@ -1,4 +1,4 @@
-//! Storing what was fetched, so that it is here once whenever the run ends.
+//! Stores fetched messages exactly once, wherever a run is interrupted.
 
 use std::collections::HashMap;
 
@@ -20,11 +20,11 @@ use crate::{
     tally::{called, described},
 };
 
-/// What is said of an entry that was listed and then not handed out.
+/// The reason that is reported for an item that was listed but could not be fetched.
 pub(super) const GONE: &str =
     "it was listed, but not handed out: it may have been deleted meanwhile";
 
-/// A new message as the store will have it.
+/// A new message in the form in which it will be stored.
 #[derive(Clone)]
 struct Ready<'a> {
     entry: &'a Entry,
@@ -32,11 +32,12 @@ struct Ready<'a> {
     hash: Hash,
 }
 
-/// Finds out what became of appends whose outcome was not noted.
+/// Determines the outcome of appends that have an intent but no recorded outcome.
 pub(crate) async fn recover(run: &Run, ledger: &mut Ledger) -> Result<(), Fault> {
     for (request, intent) in ledger.intents.clone() {
-        // A store does one request of an id. This one changes nothing; it gets the answer to the append, or else makes sure that an append
-        // that is still on its way is not done.
+        // The store executes only one request per id. This no-op therefore either receives the
+        // response to the original append, or ensures that an append that is still in flight is not
+        // executed.
         let (mailbox, folder) = (run.here.mailbox, FolderId(intent.from.0));
         let (uids, change, flags) = (UidSet::default(), FlagChange::Add, Flags::default());
         let nothing =
@@ -46,7 +47,7 @@ pub(crate) async fn recover(run: &Run, ledger: &mut Ledger) -> Result<(), Fault>
             Ok(Response::Appended { folder, uids, .. }) if uids.len() == intent.messages.len() => {
                 Note::Outcome(request, folder.0, uids)
             }
-            // the store may have forgotten the id by now
+            // The store may have forgotten the id by now, so the messages are looked up by hash.
             _ => {
                 let shelves = ledger.shelves.values().flat_map(|shelf| shelf.messages.values());
                 let noted = shelves.filter(|it| it.place.0 == folder.0).map(|it| it.place.1);
@@ -151,7 +152,8 @@ impl Mail<'_> {
         self.ledger.ease().await
     }
 
-    /// Notes what it is about to do, and then does it. The outcome is written with the next notes.
+    /// Writes the intent to the ledger, and then appends the messages. The outcome is written with
+    /// the next batch of records.
     async fn append(&mut self, there: &There<'_>, ready: &[Ready<'_>]) -> Result<(), Fault> {
         if ready.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Folders here for folders there.
+//! Maps source mail folders to local folders.
 
 use std::collections::HashSet;
 
@@ -11,12 +11,14 @@ use crate::{
 };
 
 impl Mail<'_> {
-    /// The folder that it went to, whatever that is called by now, unless it was deleted here.
+    /// Returns the local folder to which a source folder is mapped, even if it has been renamed.
+    /// Returns `None` if it was deleted locally.
     pub(super) fn linked(&self, shelf: Hash) -> Option<&Folder> {
         self.ours.get(&self.ledger.shelves.get(&shelf)?.link.here)
     }
 
-    /// Makes a folder that is seen for the first time, even an empty one, and follows its subscription.
+    /// Creates the local folder for a source folder that is seen for the first time, even an empty
+    /// one, and synchronises its subscription.
     pub(super) async fn link(&mut self, there: &There<'_>) -> Result<(), Fault> {
         let Some(link) = self.ledger.shelves.get(&there.shelf).map(|it| it.link.clone()) else {
             return self.target(there).await.map(drop);
@@ -39,7 +41,8 @@ impl Mail<'_> {
         Ok(())
     }
 
-    /// Where new messages go. A folder that was deleted here is made again only for them.
+    /// Returns the local folder for new messages. A folder that was deleted locally is recreated
+    /// only when there are such messages.
     pub(super) async fn target(&mut self, there: &There<'_>) -> Result<Folder, Fault> {
         if let Some(ours) = self.linked(there.shelf) {
             return Ok(ours.clone());
@@ -62,7 +65,8 @@ impl Mail<'_> {
         Ok(ours)
     }
 
-    /// Removes what the move has made for folders that are gone there, if nothing is left in it.
+    /// Deletes the local folders that the migration created for source folders that no longer
+    /// exist, provided that they are empty.
     pub(super) async fn remove_folders(&mut self, listed: &HashSet<Hash>) -> Result<(), Fault> {
         let (visit, here) = (self.visit, &self.visit.run.here);
         let mut gone = Vec::new();
@@ -81,7 +85,7 @@ impl Mail<'_> {
         let used: HashSet<u64> = shelves.map(|(_, shelf)| shelf.link.here).collect();
         let made: HashSet<u64> =
             gone.iter().filter(|it| it.1.is_made).map(|it| it.1.here).collect();
-        // those below come first
+        // Children are deleted before their parents.
         for ours in here.folders().await?.into_iter().rev() {
             if made.contains(&ours.id.0) && !used.contains(&ours.id.0) && ours.exists == 0 {
                 let change = BinChange::RemoveEmpty(ours.id);

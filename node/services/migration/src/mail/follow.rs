@@ -1,4 +1,5 @@
-//! What has changed there about messages that were brought. Each step may be done twice, so it is noted afterwards.
+//! Applies changes in the source to messages that have already been imported. Each step is
+//! idempotent, so it is recorded in the ledger after it has been applied.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,17 +13,18 @@ use crate::{
     run::FEW,
 };
 
-/// Messages in one change.
+/// Maximum number of messages in one store request.
 const PORTION: usize = 1000;
 
-/// What the first has and the second has not.
+/// Returns the flags that `one` has and `other` lacks.
 fn beyond(one: &Flags, other: &Flags) -> (u8, Vec<String>) {
     let is_new = |word: &&String| !other.keywords.iter().any(|it| it.eq_ignore_ascii_case(word));
     (one.system & !other.system, one.keywords.iter().filter(is_new).cloned().collect())
 }
 
 impl Mail<'_> {
-    /// Only the difference is made here, so that flags that were changed here stay.
+    /// Applies flag changes from the source. Only the difference is applied, so that local flag
+    /// changes are preserved.
     pub(super) async fn follow_flags<'e>(
         &mut self,
         shelf: Hash,
@@ -67,7 +69,8 @@ impl Mail<'_> {
         Ok(())
     }
 
-    /// A missing message with these bytes: of the same folder if there is one.
+    /// Removes and returns a missing message with this content hash, preferably one from the same
+    /// folder.
     pub(super) fn turns_up(&mut self, shelf: Hash, hash: Hash) -> Option<Missing> {
         let all = self.missing.get_mut(&hash)?;
         let same = all.iter().rposition(|missing| missing.shelf == shelf);
@@ -78,7 +81,8 @@ impl Mail<'_> {
         Some(found)
     }
 
-    /// Messages that have another key now. They are moved here too, unless they were moved or deleted here.
+    /// Handles messages that have a new key in the source. They are also moved locally, unless they
+    /// were already moved or deleted locally.
     pub(super) async fn follow_moves(
         &mut self,
         there: &There<'_>,
@@ -96,7 +100,8 @@ impl Mail<'_> {
             if folder == target.id.0 || !self.ours.contains_key(&folder) {
                 continue;
             }
-            // before they arrive, or they would be taken for somebody else's
+            // The target's messages are loaded before the move, or the moved messages would be
+            // mistaken for messages from another source.
             self.others(target.id.0).await?;
             let (mailbox, uids) = (run.here.mailbox, UidSet::from_uids(uids));
             let request =
@@ -113,7 +118,7 @@ impl Mail<'_> {
             if let Some(place) = places.get(&brought.place) {
                 brought.place = *place;
             } else if let Some(target) = target.filter(|target| *target != brought.place.0) {
-                // a run that ended before it could note that may have moved it
+                // An earlier run may have moved the message and ended before it could record that.
                 let uid = self.others(target).await?.get_mut(&brought.hash).and_then(Vec::pop);
                 brought.place = uid.map_or(brought.place, |uid| (target, uid));
             }
@@ -127,7 +132,9 @@ impl Mail<'_> {
         Ok(())
     }
 
-    /// A folder that has lost all may be one that the server cannot reach for now, and after the last run none would bring it back.
+    /// Excludes from deletion the folders that have lost all their messages. Such a folder may be
+    /// temporarily unavailable on the source server, and after the final run nothing would import
+    /// it again.
     fn spare_emptied(&self, gone: &mut Vec<Missing>) {
         let mut emptied = BTreeMap::<Hash, usize>::new();
         gone.iter().for_each(|missing| *emptied.entry(missing.shelf).or_default() += 1);
@@ -143,7 +150,7 @@ impl Mail<'_> {
         gone.retain(|missing| !emptied.contains_key(&missing.shelf));
     }
 
-    /// What has not turned up anywhere was deleted there.
+    /// Deletes the local copies of the messages that were not found in any source folder.
     pub(super) async fn remove_missing(&mut self) -> Result<(), Fault> {
         let (visit, run) = (self.visit, self.visit.run);
         let mut gone: Vec<_> = std::mem::take(&mut self.missing).into_values().flatten().collect();
@@ -166,7 +173,8 @@ impl Mail<'_> {
             let hashes: HashMap<Uid, Hash> = ours.map(|it| (it.place.1, it.hash)).collect();
             let folder = portion.first().map(|missing| FolderId(missing.brought.place.0));
             if let Some(folder) = folder.filter(|folder| self.ours.contains_key(&folder.0)) {
-                // by its bytes, so that nothing else goes whatever became of the mailbox
+                // The hash is verified, so that no other message is deleted, whatever has happened
+                // to the mailbox.
                 let mut items =
                     run.here.items(folder, &UidSet::from_uids(hashes.keys().copied())).await?;
                 items.retain(|item| hashes.get(&item.uid) == Some(&short(item.body)));

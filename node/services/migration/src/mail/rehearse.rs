@@ -1,4 +1,5 @@
-//! What would not come, and how long the rest would take.
+//! The dry run, which reports the messages that would not be imported and estimates the duration
+//! for the rest.
 
 use posthouse_import::Fetched;
 use tokio::time::Instant;
@@ -11,7 +12,7 @@ use crate::{
 };
 
 impl Mail<'_> {
-    /// Fetches the first portion; the time for the others is told by it.
+    /// Fetches the first batch of a folder, and extrapolates the time for the others from it.
     pub(super) async fn rehearse(
         &mut self,
         source: &mut Patient,

@@ -1,4 +1,4 @@
-//! Calendars and address books here for those there, and what they have.
+//! Maps source calendars and address books to local ones, and reads the local objects.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,7 +16,7 @@ use crate::{
     tally::called,
 };
 
-/// What servers call the first calendar and address book, in lower case.
+/// The names that servers give to the default calendar and address book, in lower case.
 const USUAL: [&str; 20] = [
     "default",
     "personal",
@@ -40,7 +40,7 @@ const USUAL: [&str; 20] = [
     "persönlich",
 ];
 
-/// The property in which CalDAV keeps a calendar's colour.
+/// The property in which CalDAV stores the colour of a calendar.
 const COLOUR: &str = "{http://apple.com/ns/ical/}calendar-color";
 
 fn colour(said: &str) -> Option<String> {
@@ -50,7 +50,7 @@ fn colour(said: &str) -> Option<String> {
     digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(element)
 }
 
-/// For each folder, whether it is the main one of its kind.
+/// Returns, for each folder, whether it is the default folder of its kind.
 pub(super) fn usual(folders: &[Folder], is_server: bool) -> Vec<bool> {
     let (mut counts, mut taken) = (HashMap::<Role, usize>::new(), HashSet::new());
     folders.iter().for_each(|folder| *counts.entry(folder.role).or_default() += 1);
@@ -77,7 +77,8 @@ fn slug(there: &There<'_>, purpose: FolderUse) -> String {
 }
 
 impl Objects<'_> {
-    /// The folder that is here for such objects of a folder there; `None`: for its own kind.
+    /// Finds the local folder for objects of this kind from a source folder. If `kind` is `None`,
+    /// the source folder's own kind is used.
     fn find(&self, there: &There<'_>, kind: Option<ObjectKind>) -> Option<&ObjectFolder> {
         let (purpose, name) = (purpose(there, kind), called(there.folder));
         let (slug, link) = (slug(there, purpose), self.ledger.shelves.get(&there.shelf));
@@ -95,7 +96,7 @@ impl Objects<'_> {
         name.map_or_else(|| called(there.folder), str::to_owned)
     }
 
-    /// As [`Self::find`], and makes it if there is none.
+    /// Like [`Self::find`], but creates the folder if there is none.
     pub(super) async fn target(
         &mut self,
         there: &There<'_>,
@@ -130,7 +131,8 @@ impl Objects<'_> {
         Ok(id)
     }
 
-    /// Nothing, if the folder is gone.
+    /// Returns the selected objects of a local folder. The result is empty if the folder no longer
+    /// exists.
     async fn read(&self, folder: u64, which: Which, content: bool) -> Result<Vec<Object>, Fault> {
         let (here, mut all) = (&self.visit.run.here, Vec::<Object>::new());
         if self.ours.iter().all(|ours| ours.id.0 != folder) {
@@ -161,7 +163,8 @@ impl Objects<'_> {
         Ok(self.stored.entry(folder).or_default())
     }
 
-    /// Whether an object that the move has not brought is older than the one there, as with a file that is imported.
+    /// Returns whether the source object is newer than a local object that the migration did not
+    /// import. A file import applies the same rule.
     pub(super) async fn is_newer(&self, noted: &HeldObject, object: &Entry) -> Result<bool, Fault> {
         if self.before.contains_key(&noted.ident) {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! The files of one mailbox.
+//! Writes the files of one mailbox.
 
 use std::collections::{HashMap, HashSet};
 
@@ -17,15 +17,17 @@ use posthouse_store::{
 use super::{Export, Format, Stop, Written, pack::Sink};
 use crate::entries::ZONES;
 
-/// Longest name of a file in bytes, without what is appended to it: file systems take 255.
+/// Maximum length of a file name in bytes, excluding suffixes. File systems allow 255.
 const MAX_NAME: usize = 230;
-/// Bytes of objects from which on another file is begun: a file is put together in memory, and must be one that can be imported.
+/// The size in bytes above which a collection continues in another file. A file is assembled in
+/// memory, and must be small enough to import.
 const MAX_OBJECTS: usize = 30 << 20;
-/// Messages that are asked for at a time, unless some of them are large.
+/// The number of messages that are fetched concurrently. Large messages are fetched one at a time.
 const AT_ONCE: usize = 8;
 const LARGE: u32 = 4 << 20;
 
-/// Paths that are taken, in small letters: on Windows and macOS `Work` and `work` are the same.
+/// The paths in use, in lower case, because `Work` and `work` are the same path on Windows and
+/// macOS.
 #[derive(Default)]
 pub(super) struct Names(HashSet<String>);
 
@@ -42,7 +44,7 @@ impl Names {
         path
     }
 
-    /// A path of its own for what people call so; `above` is empty or ends with `/`.
+    /// Returns a unique, escaped path for a display name. `parent` is empty or ends with `/`.
     pub(super) fn level(&mut self, above: &str, name: &str) -> String {
         self.free(above, &escaped(if name.is_empty() { "_" } else { name }, false))
     }
@@ -56,7 +58,7 @@ pub(super) async fn mail_folders(
         Response::Folders(all) => {
             Ok(all.into_iter().filter(|one| one.is_there() && one.purpose.is_mail()).collect())
         }
-        // it is made when the first mail comes
+        // The mailbox is created when the first mail arrives.
         Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Vec::new()),
         other => Err(why(other)),
     })
@@ -75,7 +77,7 @@ struct Writer<'a> {
     sink: &'a mut Sink,
     written: &'a mut Written,
     names: Names,
-    /// For `Not exported.txt`.
+    /// The content of `Not exported.txt`.
     notes: String,
 }
 
@@ -112,7 +114,8 @@ pub(super) async fn write(
     Ok(())
 }
 
-/// `None`: it was deleted meanwhile. The inner error: it is damaged.
+/// Fetches a message. Returns `None` if it has since been deleted, and an inner error if it is
+/// damaged.
 async fn body(
     stores: &Stores,
     mailbox: MailboxId,
@@ -128,7 +131,8 @@ async fn body(
 }
 
 impl Writer<'_> {
-    /// `known`: the paths of folders by their names.
+    /// Returns the path for a folder. `known` maps folder names to the paths that they already
+    /// have.
     fn path(&mut self, top: &str, folder: &Folder, known: &mut HashMap<String, String>) -> String {
         match self.export.format {
             Format::Maildir if folder.name == "INBOX" => format!("{top}/Maildir"),
@@ -166,7 +170,8 @@ impl Writer<'_> {
             }
         }
         let (mut keywords, mut from) = (maildir::Keywords::default(), 1);
-        // what arrives meanwhile must not keep it from ending
+        // The UID range is fixed in advance, so that arriving mail cannot keep the export from
+        // finishing.
         while from < folder.uid_next {
             let (uids, parts) = (UidSet(vec![(from, folder.uid_next - 1)]), Parts::default());
             let request =

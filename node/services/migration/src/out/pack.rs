@@ -1,4 +1,4 @@
-//! Files as one stream of bytes.
+//! Packs exported files into one byte stream.
 
 use std::{
     io::{self, Write},
@@ -17,25 +17,27 @@ use zip::{
 
 use super::{Packing, Written};
 
-/// Bytes that are packed at a time.
+/// The number of bytes that are packed in one batch.
 const PORTION: usize = 256 << 10;
-/// However many exports run, they take one processor: people at work go first.
+/// All exports together use at most one CPU core, so that interactive users have priority.
 static PACKING: Semaphore = Semaphore::const_new(1);
-/// The extra field of ZIP with a time in UTC. Mail servers take the time of a file in a Maildir for that of its message.
+/// The ZIP extra field for a UTC timestamp. Mail servers use the modification time of a Maildir
+/// file as the arrival time of the message.
 const EXTENDED_TIME: u16 = 0x5455;
 
-/// With [`Packing::Pieces`], each is a line of JSON.
+/// One element of the stream. With [`ExportPacking::Pieces`], each is a line of JSON.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Piece {
     Folder(String),
-    /// It begins, and goes on until the next one does. `is_large`: it may have more than 4 GB.
+    /// Starts a file, which continues until the next one starts. `is_large` is true if it may
+    /// exceed 4 GB.
     File {
         path: String,
         time: i64,
         is_large: bool,
     },
-    /// So many bytes of the file follow.
+    /// This number of bytes of the current file follow.
     Bytes(usize),
     End(Written),
 }
@@ -75,7 +77,7 @@ impl Sink {
         self.add(Piece::Folder(path.to_owned()), Vec::new()).await
     }
 
-    /// Begins a file of any size.
+    /// Starts a file of unknown size.
     pub(super) async fn file(&mut self, path: String, time: i64) -> io::Result<()> {
         self.add(Piece::File { path, time, is_large: true }, Vec::new()).await
     }
@@ -129,7 +131,7 @@ impl Sink {
     }
 }
 
-/// `None` after the end.
+/// Writes a frame to the archive. Returns `None` after the final frame.
 fn zipped(mut zip: Box<Zip>, piece: Piece, bytes: &[u8]) -> io::Result<Option<Box<Zip>>> {
     let options = FullFileOptions::default();
     match piece {

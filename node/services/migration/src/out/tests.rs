@@ -14,7 +14,7 @@ const ANNA: MailboxId = MailboxId(uuid::Uuid::from_u128(7));
 const EVENT: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:1\r\nDTSTART:20260601T120000Z\r\nSUMMARY:Frühstück\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
 const CARD: &str = "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:2\r\nFN:Jörg\r\nEND:VCARD\r\n";
 
-/// By folder: text, flags, keywords and time of each message.
+/// The text, flags, keywords and arrival time of each message, by folder.
 type Mail = BTreeMap<String, Vec<(String, u8, Vec<String>, i64)>>;
 
 async fn filled(folder: &Path) -> (Node, Stores, Mail) {
@@ -115,7 +115,7 @@ async fn taken(stores: &Stores, format: Format, packing: Packing) -> Vec<u8> {
     bytes
 }
 
-/// What moving in finds there: mail, and the texts of the other folders.
+/// Reads an export with the import code. Returns the mail, and the content of the other folders.
 async fn found(folder: &Path) -> (Mail, BTreeMap<String, (Role, String)>) {
     let mut files = Files::new(
         Location::folder(folder).open("").unwrap(),
@@ -146,7 +146,8 @@ async fn found(folder: &Path) -> (Mail, BTreeMap<String, (Role, String)>) {
     (mail, objects)
 }
 
-/// Subject, flags and day of each message of the inbox, as Python's library reads them.
+/// A script that prints the subject, flags and date of each inbox message, as Python's `mailbox`
+/// module reads them.
 const PYTHON: &str = "
 import mailbox, os, sys
 os.chdir(sys.argv[1])

@@ -1,4 +1,4 @@
-//! Makes files of an export that comes as [`super::Packing::Pieces`].
+//! Writes the files of an export that is streamed as [`super::ExportPacking::Pieces`].
 
 use std::{
     fs::{DirBuilder, File, OpenOptions},
@@ -12,11 +12,12 @@ use super::{Written, pack::Piece};
 
 const MAX_LINE: usize = 64 << 10;
 
-/// Writes into a folder, for its owner alone. It replaces no file.
+/// Unpacks an export into a directory, with permissions for the owner only. It never overwrites a
+/// file.
 pub struct Unpacker {
     root: PathBuf,
     line: Vec<u8>,
-    /// Bytes of the file before the next line.
+    /// The number of file bytes that precede the next JSON line.
     left: usize,
     file: Option<(File, SystemTime)>,
     end: Option<Written>,
@@ -27,12 +28,11 @@ fn invalid(why: &str) -> io::Error {
 }
 
 impl Unpacker {
-    /// Into this folder.
     pub fn new(root: &Path) -> Self {
         Self { root: root.to_owned(), line: Vec::new(), left: 0, file: None, end: None }
     }
 
-    /// The next bytes of the stream.
+    /// Processes the next bytes of the stream.
     pub fn feed(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let length = match self.left {
@@ -85,7 +85,7 @@ impl Unpacker {
         }
     }
 
-    /// What was written, once it is on the disk. An error if the stream broke off.
+    /// Syncs the files to disk and returns the summary. Fails if the stream was truncated.
     pub fn finish(self) -> io::Result<Written> {
         let written =
             self.end.ok_or_else(|| invalid("the export broke off: the node's log says why"))?;

@@ -73,13 +73,13 @@ async fn what_changes_there_follows_and_what_was_done_here_stays() {
         1
     );
 
-    // a new UIDVALIDITY
+    // The source gets a new UIDVALIDITY.
     let places = site.found().await;
     old.0.lock().folders.values_mut().flat_map(|it| &mut it.1).for_each(|it| it.0.key.push('x'));
     assert_eq!(site.copy(&old).await.0.brought.messages, 0);
     assert_eq!(site.found().await, places);
 
-    // after the switch
+    // After the cutover, only new messages are imported.
     old.remove(&format!("{new}x"));
     old.flag(&format!("{flagged}x"), 0, &[]);
     old.add("Work", ["straggler"]);
@@ -87,7 +87,7 @@ async fn what_changes_there_follows_and_what_was_done_here_stays() {
     wanted.push("Work: straggler");
     assert_eq!(site.mail().await, wanted);
 
-    // without the ledger, as after a restore
+    // The ledger is lost, as after a restore.
     site.book().discard().await.unwrap();
     site.copy(&old).await;
     let again: Vec<_> =
@@ -96,7 +96,8 @@ async fn what_changes_there_follows_and_what_was_done_here_stays() {
     assert_eq!(site.mail().await.len(), wanted.len() + 2);
 }
 
-/// Drops a run when it has waited so often. Says whether it came to its end.
+/// Cancels a run after it has yielded `waits` times. Returns whether it completed successfully
+/// before that.
 async fn ends_within(site: &Site, old: &Old, mut waits: usize) -> bool {
     let run = site.run(Job::Copy, true);
     let mut going = Box::pin(run.go(old.opened()));
@@ -123,7 +124,7 @@ async fn a_run_that_ends_anywhere_loses_and_doubles_nothing() {
         old.shift(&moved, "Work");
         old.remove(&deleted);
         let second = ends_within(&site, &old, waits).await;
-        // what was on its way may make one more run begin again
+        // A request that was still in flight may interrupt one more run.
         while !ends_within(&site, &old, usize::MAX).await {}
         assert_eq!(site.mail().await, ["INBOX: twin", "INBOX: twin", "Work: moved"], "{waits}");
         if first && second {
@@ -241,7 +242,7 @@ async fn what_does_not_come_is_named_and_comes_later() {
     let (folder, uids) = site.place("INBOX: nul").await;
     assert_eq!(site.here.items(folder, &uids).await.unwrap()[0].received.0, 1_136_214_245_000);
 
-    // it may have gone into the folder that cannot be read
+    // A missing message may have moved to the unreadable folder, so it must not be deleted.
     old.shift(&last, "Locked");
     old.edit(&odd[2], |it| it.0.key.push('x'));
     old.add("Work", ["f", "g"]);

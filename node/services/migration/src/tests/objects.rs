@@ -22,7 +22,7 @@ fn rewrite(old: &Old, key: &str, text: String) {
     old.edit(key, |it| (it.0.version, it.1) = (text.clone(), text.into()));
 }
 
-/// By folder and UID.
+/// Returns all local objects, by folder name and UID.
 async fn objects(site: &Site) -> BTreeMap<String, (FolderId, Object)> {
     let mut all = BTreeMap::new();
     for ours in site.here.stores.object_folders(site.here.mailbox, None).await.unwrap().unwrap() {

@@ -1,4 +1,4 @@
-//! An old server that answers oddly.
+//! Tests with a source server that responds inconsistently.
 
 use posthouse_import::Problem;
 
@@ -33,7 +33,7 @@ async fn two_listings_that_differ_lose_and_double_nothing() {
         assert_eq!(site.found().await, before, "it breaks off where a message has gone to");
     }
 
-    // a new UIDVALIDITY between the two
+    // The UIDVALIDITY changes between the two listings.
     old.add("INBOX", ["new"]);
     old.lists("INBOX", [Some(old.entries("INBOX").into())]);
     old.0.lock().folders.values_mut().flat_map(|it| &mut it.1).for_each(|it| it.0.key.push('x'));

@@ -17,12 +17,12 @@ use crate::{
 
 const PASSWORD: &str = "canary-1";
 
-/// An IMAP server with an INBOX.
+/// An IMAP server with only an INBOX.
 #[derive(Default)]
 struct Imap {
     messages: AtomicUsize,
     sign_ons: AtomicUsize,
-    /// So many fetches end in the middle of a message.
+    /// The number of fetches that will disconnect in the middle of a message.
     drops: AtomicUsize,
     is_silent: AtomicBool,
 }
@@ -67,7 +67,7 @@ fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-/// Makes the owner of the site's mailbox.
+/// Creates the account that owns the test mailbox.
 async fn anna(site: &Site) -> Uuid {
     let (id, name, description) = (DomainId(Uuid::new_v4()), "example.test".into(), String::new());
     let domain = Domain { id, name, aliases: Vec::new(), primary: true, description };
@@ -159,7 +159,7 @@ async fn a_move_goes_from_survey_to_its_end_whoever_runs_it() {
     assert_eq!(until(&is(Activity::Done)).await.problems, 0);
     assert_eq!(site.mail().await, ["INBOX: 1", "INBOX: 2"]);
 
-    // an hour later
+    // The next periodic run is due an hour later.
     imap.messages.store(3, SeqCst);
     all.start(actor(), plan).await.unwrap();
     until(&|it| it.progress.activity == Activity::Done && it.progress.found.messages == 3).await;
@@ -177,7 +177,7 @@ async fn a_move_goes_from_survey_to_its_end_whoever_runs_it() {
     let documents = format!("{:?}", all.directory.documents(Space::Migration, &[]));
     assert!(documents.contains("anna@example.test") && !documents.contains(PASSWORD));
 
-    // what was entered for one server goes to no other
+    // A password that was entered for one server is not sent to another.
     let (before, mut settings) = (imap.sign_ons.load(SeqCst), all.plan(plan).unwrap().settings);
     let first = std::mem::replace(&mut settings.origins, vec![origin("localhost", port)]);
     all.save(actor(), Some(plan), settings.clone(), &[]).await.unwrap();
@@ -191,7 +191,7 @@ async fn a_move_goes_from_survey_to_its_end_whoever_runs_it() {
     all.ask(actor(), plan, Job::Copy, None).await.unwrap();
     until(&|person| person.has_password && person.progress.activity == Activity::Done).await;
 
-    // two weeks later
+    // The migration finishes automatically two weeks after the cutover.
     let mut person = crate::plan::kept_person(&all.directory, plan, account).unwrap();
     person.since = 0;
     all.directory

@@ -1,4 +1,4 @@
-//! What would go if rules were saved.
+//! Previews which messages a retention policy would delete.
 
 use std::time::Duration;
 
@@ -12,43 +12,43 @@ use utoipa::ToSchema;
 use super::{Cleaner, Ruled, cleans, rules_of};
 use crate::Error;
 
-/// After this time no further mailbox is begun: somebody waits for the answer.
+/// No further mailbox is started after this time, because a user is waiting for the response.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// Mailboxes that are looked at together.
 const AT_ONCE: usize = 4;
-/// Folders that are named.
 const MAX_LINES: usize = 20;
 
-/// What would be cleaned out now.
+/// The messages that a retention policy would delete now.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub struct CleanOutPreview {
-    /// Messages, in the mailboxes that were looked at.
+    /// The number of messages that would be deleted from the scanned mailboxes.
     pub messages: u64,
-    /// Messages that are as old, and stay because of a hold.
+    /// The number of expired messages that are kept because of a hold.
     pub held: u64,
-    /// Mailboxes that would lose something.
+    /// The number of mailboxes that would lose messages.
     pub mailboxes: u64,
-    /// Mailboxes that were not looked at: their store does not answer, or there was no time.
+    /// The number of mailboxes that were not scanned, because their store is unavailable or the
+    /// preview timed out.
     pub not_seen: u64,
-    /// The 20 folders that would lose most.
+    /// The 20 folders that would lose the most messages.
     pub folders: Vec<CleanOutLine>,
 }
 
 /// A folder that would lose messages.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct CleanOutLine {
-    /// Whose.
+    /// The owner of the folder.
     pub user: String,
-    /// Its full name.
+    /// The full name of the folder.
     pub folder: String,
-    /// The rule that holds for it.
+    /// The retention period that applies to the folder, in days.
     pub days: u32,
-    /// Messages that would go.
+    /// The number of messages that would be deleted.
     pub messages: u64,
 }
 
 impl Cleaner<'_> {
-    /// What would go now from the mailboxes that `whom` stands for, if `wanted` were set there.
+    /// Returns what would be deleted now from the mailboxes in `scope` if `proposed` were its
+    /// policy.
     pub async fn preview(&self, whom: KeepingFor, wanted: &Keeping) -> CleanOutPreview {
         let set = |place| match place == whom {
             true => wanted.clone(),
@@ -87,7 +87,8 @@ impl Cleaner<'_> {
         preview
     }
 
-    /// The folders of a mailbox that would lose something, and how many messages a hold saves.
+    /// Returns the folders of a mailbox that would lose messages, and the number of messages that
+    /// holds protect.
     async fn would_go(
         &self,
         account: &Account,

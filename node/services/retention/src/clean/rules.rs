@@ -1,4 +1,4 @@
-//! Which rule holds for a folder, and which rules may be set.
+//! Validates retention rules and finds the rule that applies to a folder.
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,31 @@ use utoipa::ToSchema;
 
 use crate::Error;
 
-/// Most days of a rule: a hundred years.
+/// The maximum retention period: 100 years.
 const MAX_DAYS: u32 = 36_500;
-/// Fewest days of the rule for all folders, so that a slip of the finger empties no mailbox.
+/// The minimum period of the rule for all folders, so that a typing error cannot empty a mailbox.
 const MIN_DAYS_OF_ALL: u32 = 30;
-/// Most folders with a rule of their own.
+/// The maximum number of folders with their own rule.
 const MAX_FOLDERS: usize = 100;
-/// Longest full name of one in bytes.
 const MAX_NAME: usize = 1000;
 
-/// How long mail stays, in days. What is missing is as it is set further up; 0 switches it off.
+/// Retention periods in days. An omitted value is inherited from the level above, and 0 disables
+/// the rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct KeepingRules {
-    /// How long what was deleted can be got back: at most 365, 30 if nothing is set. Not for single users.
+    /// How long deleted items remain recoverable. The maximum is 365 and the default is 30. It
+    /// cannot be set for individual users.
     pub bin: Option<u32>,
-    /// After how long messages leave Junk and the folders below it.
+    /// The retention period for Junk and its subfolders.
     pub junk: Option<u32>,
-    /// The same for Trash.
+    /// The retention period for Trash and its subfolders.
     pub trash: Option<u32>,
-    /// The same for Sent.
+    /// The retention period for Sent and its subfolders.
     pub sent: Option<u32>,
-    /// The same for all folders of mail without a rule of their own: at least 30.
+    /// The retention period for all mail folders without their own rule. The minimum is 30.
     pub all: Option<u32>,
-    /// The same for folders by their full names, such as `Lists/News`.
+    /// Retention periods for individual folders, by full name, such as `Lists/News`.
     pub folders: BTreeMap<String, u32>,
 }
 
@@ -42,7 +43,7 @@ impl From<Keeping> for KeepingRules {
     }
 }
 
-/// A full name as folders have it.
+/// Validates a full folder name and converts it to the form that the store uses.
 fn folder_name(name: &str) -> Result<String, Error> {
     let mut levels: Vec<&str> = name.trim().trim_matches('/').split('/').collect();
     let is_bad = |level: &&str| level.is_empty() || level.contains(char::is_control);
@@ -57,7 +58,7 @@ fn folder_name(name: &str) -> Result<String, Error> {
 }
 
 impl KeepingRules {
-    /// As they are stored, if they may be.
+    /// Validates the rules and converts them to their stored form.
     pub fn checked(self, is_of_user: bool) -> Result<Keeping, Error> {
         let Self { bin, junk, trash, sent, all, folders } = self;
         let bad = |field, text: String| Err(Error::Invalid(field, text));
@@ -93,19 +94,19 @@ impl KeepingRules {
     }
 }
 
-/// Whether any rule takes anything away.
+/// Returns whether any rule deletes mail.
 pub(super) fn cleans(rules: &Keeping) -> bool {
     let special = [rules.junk, rules.trash, rules.sent, rules.all].into_iter().flatten();
     special.chain(rules.folders.values().copied()).any(|days| days > 0)
 }
 
-/// The rules of the folders of one mailbox.
+/// The retention rules for the folders of one mailbox.
 pub(super) struct Ruled<'a> {
     rules: &'a Keeping,
     uses: BTreeMap<&'a str, FolderUse>,
 }
 
-/// A full name, then those of the folders above it.
+/// Yields a full folder name, followed by the names of its ancestors.
 fn upwards(name: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(name), |name| name.rsplit_once('/').map(|(above, _)| above))
 }
@@ -115,7 +116,8 @@ impl<'a> Ruled<'a> {
         Self { rules, uses: folders.iter().map(|one| (one.name.as_str(), one.purpose)).collect() }
     }
 
-    /// After how many days messages leave a folder. The rule that is nearest to it counts, and a name before a use.
+    /// Returns the retention period of a folder in days. The rule of the nearest ancestor applies,
+    /// and a rule by name takes precedence over a rule by special use.
     pub(super) fn days(&self, folder: &Folder) -> Option<u32> {
         let own = |name: &str| {
             self.rules.folders.get(name).copied().or(match self.uses.get(name) {
@@ -128,7 +130,8 @@ impl<'a> Ruled<'a> {
         upwards(&folder.name).find_map(own).or(self.rules.all).filter(|days| *days > 0)
     }
 
-    /// Whether a folder goes once it is empty: one below Junk or Trash that is cleaned out.
+    /// Returns whether a folder is removed once it is empty. This applies to subfolders of Junk or
+    /// Trash that have a retention period.
     pub(super) fn goes_empty(&self, folder: &Folder) -> bool {
         let is_for_waste =
             |name| matches!(self.uses.get(name), Some(FolderUse::Junk | FolderUse::Trash));

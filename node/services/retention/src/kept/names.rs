@@ -1,21 +1,21 @@
-//! Addresses that lead nowhere, and whose they were.
+//! Identifies local addresses without a recipient, and their former owners.
 
 use std::collections::HashMap;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory, DomainId, name};
 
-/// Why mail for an address of ours does not get where it once did.
+/// The reason why a local address does not reach its former recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeadEnd {
     /// The domain of the address.
     pub domain: DomainId,
-    /// The kept mailbox of the user who had it, and when that user was removed. `None`: nobody is known to have had it.
+    /// The former owner's retained mailbox and removal time, or `None` if no former owner is known.
     pub kept: Option<(AccountId, Timestamp)>,
 }
 
 impl DeadEnd {
-    /// What an administrator reads.
+    /// Returns the explanation for administrators.
     pub fn words(&self) -> &'static str {
         match self.kept {
             Some(_) => "this user was removed; the mailbox is kept, and gets no mail",
@@ -24,23 +24,24 @@ impl DeadEnd {
     }
 }
 
-/// The addresses that removed users had.
+/// The addresses of removed users.
 pub struct Former<'a> {
     directory: &'a Directory,
     had: HashMap<(DomainId, String), (AccountId, Timestamp)>,
 }
 
-/// An address of ours by its domain, under whichever of its names.
+/// Returns the domain id and local part of a local address, resolving domain aliases.
 fn place(directory: &Directory, address: &str) -> Option<(DomainId, String)> {
     let (local, host) = name::split(address)?;
     Some((directory.domain_named(&host)?.id, local))
 }
 
 impl<'a> Former<'a> {
-    /// As things stand. Reads all kept mailboxes: make one for a whole list.
+    /// Builds the index from all retained mailboxes. Reuse one instance for a whole list of
+    /// addresses.
     pub fn new(directory: &'a Directory) -> Self {
         let mut all = directory.kept_mailboxes();
-        // who had an address last counts
+        // The most recent owner of an address takes precedence.
         all.sort_by_key(|(_, kept)| kept.removed);
         let mut had = HashMap::new();
         for (id, kept) in all {
@@ -51,7 +52,8 @@ impl<'a> Former<'a> {
         Self { directory, had }
     }
 
-    /// Whether an address is one of ours that nobody has. That of a removed user is, even where a pattern catches its mail.
+    /// Returns the details if an address is local and has no owner. A removed user's address
+    /// qualifies even if a catch-all pattern receives its mail.
     pub fn dead_end(&self, address: &str) -> Option<DeadEnd> {
         let place = place(self.directory, address)?;
         if !self.directory.with_address(address).is_empty() {
@@ -59,7 +61,7 @@ impl<'a> Former<'a> {
         }
         let (domain, kept) = (place.0, self.had.get(&place).copied());
         let named = self.directory.named(domain, &place.1);
-        // an alias of the user's own name only made copies
+        // An alias with the user's own name only forwarded copies.
         let is_taken = |entry: &posthouse_directory::PersonEntry| {
             kept.is_none() || !self.only_copies(entry, address)
         };
@@ -70,7 +72,7 @@ impl<'a> Former<'a> {
             .then_some(DeadEnd { domain, kept })
     }
 
-    /// Whether this is an alias that names its own address among its targets.
+    /// Returns whether the entry is an alias that includes its own address among its targets.
     fn only_copies(&self, entry: &posthouse_directory::PersonEntry, address: &str) -> bool {
         let Some(account) = entry.account() else { return false };
         let posthouse_directory::Kind::Alias(alias) = &account.kind else { return false };

@@ -1,4 +1,4 @@
-//! Looking into a kept mailbox. Nothing in it changes, not even a flag.
+//! Browses a retained mailbox without modifying it, not even its flags.
 
 use bytes::Bytes;
 use mail_parser::{MessageParser, MimeHeaders};
@@ -13,69 +13,68 @@ use utoipa::ToSchema;
 
 use crate::Error;
 
-/// Messages in one answer.
 const PAGE: usize = 50;
-/// Bytes of a text that are shown; the file has all of it.
+/// The maximum size of the text that is shown. The downloadable message is complete.
 const MAX_TEXT: usize = 200_000;
-/// Addresses of a field that are shown.
+/// The maximum number of addresses that are shown for a header field.
 const MAX_SHOWN: usize = 20;
 
-/// A folder of mail.
+/// A mail folder.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct KeptFolder {
-    /// Its number.
+    /// The folder id.
     pub id: u64,
-    /// Its full name.
+    /// The full name of the folder.
     pub name: String,
-    /// Messages in it.
+    /// The number of messages.
     pub messages: u32,
-    /// Their size.
+    /// Their total size in bytes.
     pub bytes: u64,
 }
 
 /// A message in a list.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct KeptLine {
-    /// Its number in the folder.
+    /// The UID of the message in its folder.
     pub uid: u32,
-    /// When it came, in milliseconds since the Unix epoch.
+    /// When the message was received, in milliseconds since the Unix epoch.
     pub received: u64,
-    /// Who wrote it.
+    /// The sender.
     pub from: String,
-    /// To whom.
+    /// The recipients.
     pub to: String,
-    /// Subject.
+    /// The subject.
     pub subject: String,
-    /// Its size.
+    /// The size in bytes.
     pub bytes: u32,
 }
 
-/// Some messages of a folder, those that came last first.
+/// A page of the messages in a folder, newest first.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct KeptLines {
-    /// At most 50.
+    /// The messages on this page, at most 50.
     pub items: Vec<KeptLine>,
-    /// How many there are in all.
+    /// The total number of matching messages.
     pub total: u64,
 }
 
-/// A message to read.
+/// A message with its text.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct KeptLetter {
-    /// What the list says of it.
+    /// The summary of the message.
     #[serde(flatten)]
     pub line: KeptLine,
-    /// Its text, without any markup; of a long one the beginning.
+    /// The body as plain text, truncated if it is long.
     pub text: String,
-    /// Names of its attachments.
+    /// The names of the attachments.
     pub attachments: Vec<String>,
 }
 
-/// A mailbox that is looked into.
+/// Read-only access to a retained mailbox.
 pub struct Opened<'a> {
     stores: &'a Stores,
     mailbox: MailboxId,
-    /// Where it is, if the directory does not know.
+    /// The store of a mailbox that the directory does not track.
     store: Option<GroupId>,
 }
 
@@ -110,7 +109,8 @@ fn line(item: &Item) -> KeptLine {
 }
 
 impl KeptLetter {
-    /// Takes up to a second for the largest message, so not for the async runtime.
+    /// Parses a message. This takes up to a second for the largest message and must not run on the
+    /// async runtime.
     pub fn read(line: KeptLine, message: &[u8]) -> Self {
         let parsed = MessageParser::new().parse(message).unwrap_or_default();
         let texts = (0..parsed.text_body_count()).filter_map(|at| parsed.body_text(at));
@@ -122,7 +122,6 @@ impl KeptLetter {
 }
 
 impl<'a> Opened<'a> {
-    /// Opens one.
     pub fn new(stores: &'a Stores, mailbox: MailboxId) -> Self {
         Self { stores, mailbox, store: None }
     }
@@ -147,7 +146,7 @@ impl<'a> Opened<'a> {
         }
     }
 
-    /// Its folders of mail: INBOX, then by name.
+    /// Returns the mail folders: INBOX first, then the others by name.
     pub async fn folders(&self) -> Result<Vec<KeptFolder>, Error> {
         let mut all = self.mail_folders().await?;
         all.sort_by_key(|one| one.purpose != FolderUse::Inbox);
@@ -168,7 +167,7 @@ impl<'a> Opened<'a> {
         }
     }
 
-    /// A page of the items that match, and how many match.
+    /// Returns a page of matching items and the total number of matches.
     async fn page(
         &self,
         folder: FolderId,
@@ -191,7 +190,8 @@ impl<'a> Opened<'a> {
         Ok((items, found.count()))
     }
 
-    /// Messages of a folder that have `words` in their subject, sender or recipients, without the first `offset`.
+    /// Returns a page of the messages whose subject, sender or recipients contain `words`, starting
+    /// at `offset`.
     pub async fn lines(
         &self,
         folder: FolderId,
@@ -207,7 +207,7 @@ impl<'a> Opened<'a> {
         Ok(KeptLines { items: items.iter().map(line).collect(), total })
     }
 
-    /// One message with its bytes.
+    /// Returns the summary and the raw content of a message.
     pub async fn message(&self, folder: FolderId, uid: u32) -> Result<(KeptLine, Bytes), Error> {
         let items = self.items(folder, UidSet::from_uids([uid])).await?;
         let item = items.first().ok_or(Refusal::NotFound)?;
@@ -217,7 +217,8 @@ impl<'a> Opened<'a> {
         }
     }
 
-    /// Whose it seems to be: who wrote most of the last messages in Sent, or else whom most of those in INBOX are for.
+    /// Guesses the owner's address: the most frequent sender of recent messages in Sent, or else
+    /// the most frequent recipient in INBOX.
     pub(super) async fn guess(&self) -> Result<String, Error> {
         let folders = self.mail_folders().await?;
         for purpose in [FolderUse::Sent, FolderUse::Inbox] {
@@ -229,7 +230,7 @@ impl<'a> Opened<'a> {
                     *counts.entry(one.to_lowercase()).or_default() += 1;
                 }
             }
-            // it is shown and logged, and strangers wrote it
+            // The address is untrusted input that will be displayed and logged.
             counts.retain(|one, _| {
                 posthouse_directory::name::split(one).is_some() && one.len() < 256
             });

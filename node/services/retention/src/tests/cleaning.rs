@@ -18,7 +18,7 @@ impl World {
         Cleaner { directory: &self.directory, stores: &self.stores, now: self.now }
     }
 
-    /// All that a mailbox has by now has been in its folder for so many days.
+    /// Records that the current messages of a mailbox entered their folders `days` days ago.
     async fn age(&self, user: &Account, days: u64) {
         let change = BinChange::NoteEntries(Vec::new());
         let request = Request::ChangeBin { mailbox: MailboxId(user.id.0), change };
@@ -26,7 +26,7 @@ impl World {
         assert!(!matches!(self.stores.call(call).await.unwrap(), Response::Refused(_)));
     }
 
-    /// Folders that have messages or are not the usual ones, as `name:messages`.
+    /// Returns the non-empty and the user-created folders as `name:messages`.
     async fn contents(&self, user: &Account) -> Vec<String> {
         let Response::Folders(all) =
             self.ask(Request::Folders { mailbox: MailboxId(user.id.0) }).await
@@ -57,7 +57,7 @@ async fn what_is_old_goes_as_the_preview_said_into_the_bin_and_the_trail() {
         }
         world.append(user, "Work", 0, &[]).await;
         world.age(user, 40).await;
-        // as old by their dates, but new in their folders
+        // These messages have equally old dates, but entered their folders recently.
         world.append(user, "Trash/c", 400, &[MESSAGE]).await;
         world.age(user, 5).await;
     }

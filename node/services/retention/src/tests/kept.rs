@@ -73,7 +73,7 @@ async fn a_hold_covers_every_kept_mailbox_that_had_its_address() {
     let (first, ben) = (world.user("anna").await, world.user("ben").await);
     world.remove(&first).await;
     world.remove(&ben).await;
-    // this one was removed by an older program
+    // This user is removed as an older release would have done it.
     let found = world.user("anna").await;
     world.append(&found, "Sent", 1, &["From: Anna@example.test\r\n\r\n"]).await;
     world.change(Change::RemoveAccount(found.id)).await;

@@ -1,4 +1,4 @@
-//! What administrators see of updates and do with them.
+//! Implements the update operations of the admin API.
 
 use std::{io::Read, sync::Arc};
 
@@ -24,14 +24,14 @@ use super::{
     round::{Round, Step},
 };
 
-/// Bytes at the beginning of an update that say whose it is.
+/// The number of bytes at the start of an update that are needed to verify its signature.
 const HEAD: u64 = 80 << 10;
 
-/// The handle that the API gets.
+/// The implementation of `UpdateControl` for the admin API.
 struct Control(Arc<Updates>);
 
 impl Updates {
-    /// The handle for the API.
+    /// Returns the handle for the admin API.
     pub(in crate::run) fn control(self: &Arc<Self>) -> Arc<dyn UpdateControl> {
         Arc::new(Control(self.clone()))
     }
@@ -49,7 +49,8 @@ impl Updates {
         let said = self.said().await;
         let rounds = said.iter().filter_map(|(_, said)| said.as_ref().ok()?.round.clone());
         let own = self.cluster.parts.node;
-        // one that runs counts more than one that is over, and one's own more than others'
+        // A running rollout takes precedence over a finished one, and this node's over another
+        // node's.
         let round =
             rounds.max_by_key(|round| (round.state == RoundState::Running, round.leader == own));
         UpdateStatus {
@@ -72,7 +73,8 @@ impl Updates {
         received
     }
 
-    /// One at a time: parts of two uploads would be mixed.
+    /// Claims exclusive access to the staged update, because the chunks of two uploads would
+    /// otherwise be mixed.
     fn occupy(&self) -> Result<(), ClusterError> {
         let mut state = self.state.lock();
         if state.receiving {
@@ -104,7 +106,7 @@ impl Updates {
         self.check().await
     }
 
-    /// Changes the file away from the threads that serve.
+    /// Modifies the staged update outside the async worker threads.
     async fn change_offer(
         &self,
         change: impl FnOnce(&mut super::Offer, u64) -> anyhow::Result<()> + Send + 'static,
@@ -113,7 +115,8 @@ impl Updates {
         let done = on_disk(move || {
             let parts = &own.cluster.parts;
             let free = parts.env.disk.free_space(&own.cluster.layout.data).unwrap_or(0);
-            // with the file out of the lock: others look at the state meanwhile
+            // The staged update is taken out of the mutex during the I/O, so that other tasks can
+            // read the state.
             let folder = own.folder.clone();
             let empty = super::Offer::nothing(&folder);
             let mut offer = std::mem::replace(&mut own.state.lock().offer, empty);
@@ -124,7 +127,7 @@ impl Updates {
         done.await.map_err(|error| ClusterError::Refused(format!("{error:#}")))
     }
 
-    /// When all of it is here: whose it is.
+    /// Verifies the signature and records the version, once the whole update has been received.
     async fn check(&self) -> Result<OfferedUpdate, ClusterError> {
         let shown = self.state.lock().offer.shown.clone().unwrap_or_default();
         if shown.size != Some(shown.received) {
@@ -150,7 +153,7 @@ impl Updates {
         }
     }
 
-    /// The version of the file, if its signature is good.
+    /// Returns the version of the staged update if its signature is valid.
     async fn version(&self) -> anyhow::Result<String> {
         let path = self.state.lock().offer.file();
         let head = on_disk(move || {
@@ -164,7 +167,7 @@ impl Updates {
         self.host.version(door::Question::Check, Some(receiver), |_| {}).await
     }
 
-    /// Fetches from a web server, in the background.
+    /// Downloads an update from a web server. This runs in a background task.
     async fn fetch_all(&self, url: &str) -> Result<(), ClusterError> {
         let (mut pieces, transfer) = fetch::open(url, Reach::Others)
             .await
@@ -223,7 +226,7 @@ impl Updates {
         if waiting.is_empty() {
             return refuse(NoUpdates::BY_HAND);
         }
-        // the one that has the update must be there for the others
+        // This node is updated last, because the other nodes fetch the update from it.
         waiting.sort_by_key(|node| (*node == own, *node));
         let shown = UpdateRound {
             version: offered.version,
@@ -311,7 +314,7 @@ impl UpdateControl for Control {
                         offer.shown = Some(failed);
                         Ok(())
                     };
-                    // fails only while the node is stopping
+                    // This fails only while the node is shutting down.
                     let _ = updates.change_offer(tell).await;
                 }
                 updates.state.lock().receiving = false;

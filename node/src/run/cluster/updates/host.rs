@@ -1,4 +1,5 @@
-//! Asking the machine that this node runs on: see [`posthouse_datadir::door`].
+//! A client for the IPC socket of the appliance that this node runs on. See
+//! [`posthouse_datadir::update_protocol`].
 
 use std::path::PathBuf;
 
@@ -11,27 +12,27 @@ use tokio::{
     sync::mpsc,
 };
 
-/// Names another socket than [`SOCKET`]. The node has no rights there that whoever sets this has not.
+/// The environment variable that overrides [`SOCKET`]. It gives the node no privileges that the
+/// user who sets it does not already have.
 const VARIABLE: &str = "POSTHOUSE_UPDATE_SOCKET";
-/// Longest answer in bytes.
 const MAX_ANSWER: u64 = 64 << 10;
 
-/// The machine.
+/// The machine that this node runs on.
 #[derive(Clone, Debug)]
 pub(super) struct Host(PathBuf);
 
 impl Host {
-    /// That of this node.
+    /// Returns the host of this node.
     pub(super) fn of_node() -> Self {
         Self(std::env::var_os(VARIABLE).map_or_else(|| SOCKET.into(), PathBuf::from))
     }
 
-    /// Whether it is an appliance.
+    /// Returns whether the host is an appliance.
     pub(super) fn is_appliance(&self) -> bool {
         self.0.exists()
     }
 
-    /// Its releases.
+    /// Returns the releases that are installed on the host.
     pub(super) async fn releases(&self) -> Result<Releases> {
         match self.ask(Question::Releases, None, |_| {}).await? {
             Answer::Releases(releases) => Ok(releases),
@@ -39,7 +40,8 @@ impl Host {
         }
     }
 
-    /// Asks what has a version as its answer. `content`: the update that belongs to the question.
+    /// Sends a request whose response is a version. `content` is the update that accompanies the
+    /// request, if any.
     pub(super) async fn version(
         &self,
         question: Question,
@@ -67,7 +69,7 @@ impl Host {
         let sending = async {
             let Some(mut content) = content else { return };
             while let Some(piece) = content.recv().await {
-                // why it does not listen any more, it says itself
+                // If the host stops reading, its response gives the reason.
                 if output.write_all(&piece).await.is_err() {
                     return;
                 }

@@ -1,4 +1,4 @@
-//! The update that lies on this node, to be given to all.
+//! The update file that is staged on this node for distribution to all nodes.
 
 use std::{
     fs,
@@ -9,28 +9,27 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_http::OfferedUpdate;
 
-/// Largest update in bytes.
 pub(super) const MAX_SIZE: u64 = 2 << 30;
-/// Room that an update leaves on the disk, in bytes.
+/// The disk space that must remain free when an update is staged.
 const RESERVE: u64 = 1 << 30;
-/// Bytes that are read at a time.
 pub(super) const PIECE: usize = 1 << 20;
 
-/// The file and what is known about it.
+/// The staged update file and its status.
 #[derive(Debug)]
 pub(super) struct Offer {
     folder: PathBuf,
-    /// As everybody sees it; `None`: there is none.
+    /// The status that the API shows, or `None` if no update is staged.
     pub(super) shown: Option<OfferedUpdate>,
 }
 
 impl Offer {
-    /// No update.
+    /// Returns a value without a staged update.
     pub(super) fn nothing(folder: &Path) -> Self {
         Self { folder: folder.to_owned(), shown: None }
     }
 
-    /// What lies in the folder from before the start: only what was complete counts.
+    /// Restores the update that was staged before the last restart. The file is discarded unless
+    /// `version` shows that it was complete.
     pub(super) fn open(folder: &Path, version: Option<String>) -> Self {
         let mut this = Self::nothing(folder);
         let length = fs::metadata(this.file()).map(|file| file.len()).unwrap_or(0);
@@ -48,18 +47,18 @@ impl Offer {
         this
     }
 
-    /// The file.
+    /// Returns the path of the update file.
     pub(super) fn file(&self) -> PathBuf {
         self.folder.join("offered.update")
     }
 
-    /// Removes it.
+    /// Deletes the update file.
     pub(super) fn forget(&mut self) {
         let _ = fs::remove_file(self.file());
         self.shown = None;
     }
 
-    /// Begins anew. `free`: room on the disk.
+    /// Discards any staged update and starts a new one. `free` is the free disk space in bytes.
     pub(super) fn begin(&mut self, size: Option<u64>, free: u64) -> Result<()> {
         self.forget();
         let needed = size.unwrap_or(0);
@@ -75,7 +74,7 @@ impl Offer {
         Ok(())
     }
 
-    /// Adds what comes next. `free`: room on the disk.
+    /// Appends a chunk. `free` is the free disk space in bytes.
     pub(super) fn append(&mut self, part: &[u8], free: u64) -> Result<()> {
         ensure!(free >= RESERVE, "there is not enough room on this node");
         let path = self.file();
@@ -89,7 +88,7 @@ impl Offer {
         Ok(())
     }
 
-    /// A piece of the file; empty behind its end.
+    /// Reads the chunk at `offset`. The result is empty at the end of the file.
     pub(super) fn read(path: &Path, offset: u64) -> Result<Vec<u8>> {
         let mut file = fs::File::open(path).context("the update is not here any more")?;
         file.seek(SeekFrom::Start(offset))?;

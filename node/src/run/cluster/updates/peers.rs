@@ -1,4 +1,4 @@
-//! What nodes ask each other about updates.
+//! The requests that nodes exchange during a rolling update.
 
 use std::{sync::Weak, time::Duration};
 
@@ -14,60 +14,59 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Updates, offer::Offer};
 
-/// How long an answer about a state is waited for: a process is started for it, on a machine that may be slow.
+/// The timeout of a state request. The receiver starts a process to answer it, possibly on a slow
+/// machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
-/// How long a piece of an update is waited for.
 const PIECE_PATIENCE: Duration = Duration::from_secs(60);
-/// How often a piece is asked for when the line breaks.
+/// The number of attempts to fetch a chunk when the connection fails.
 const PIECE_TRIES: u32 = 10;
 const PIECE_PAUSE: Duration = Duration::from_secs(3);
 
-/// A question to another node.
+/// An update request to another node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Question {
-    /// What do you run?
+    /// Returns the node's releases and update state.
     State,
-    /// A piece of the update that lies on the node.
+    /// Returns a chunk of the update that is staged on the node.
     Read {
-        /// Where it begins.
+        /// The byte offset of the chunk.
         offset: u64,
     },
-    /// Fetch the update from the node that asks, and write it.
+    /// Fetches the update from the requesting node and installs it.
     Write {
-        /// Its size.
+        /// The size of the update in bytes.
         size: u64,
     },
-    /// Start again, to try what was written.
+    /// Reboots into the installed update on trial.
     Start {
-        /// Its version.
+        /// The version of the update.
         version: String,
     },
 }
 
-/// What a node says about itself.
+/// The update state that a node reports about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NodeSaid {
-    /// Its releases; missing: it is no appliance.
+    /// The node's releases, or `None` if the node is not an appliance.
     pub(super) releases: Option<Releases>,
-    /// Version of its program.
+    /// The version of the server binary.
     pub(super) program: String,
-    /// What it does, or did without success.
+    /// The installation that is in progress or has failed.
     pub(super) work: Option<Work>,
-    /// The round that it leads or has led.
+    /// The rollout that the node coordinates or last coordinated.
     pub(super) round: Option<UpdateRound>,
 }
 
-/// Writing an update.
+/// The progress of installing an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Work {
-    /// How far it is, or why it failed.
+    /// The progress message, or the reason for the failure.
     pub(super) text: String,
-    /// Whether it has failed.
     pub(super) failed: bool,
 }
 
 impl Updates {
-    /// Asks another node.
+    /// Sends a request to another node.
     async fn ask(
         &self,
         node: u64,
@@ -80,7 +79,7 @@ impl Updates {
         self.cluster.links.ask(to, Service::UPDATES, bytes.into(), patience).await
     }
 
-    /// Asks a node, this one included.
+    /// Sends a request to any node, including this one, and decodes the response.
     pub(super) async fn ask_any<T: DeserializeOwned>(
         &self,
         node: u64,
@@ -94,7 +93,7 @@ impl Updates {
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
-    /// A piece of the update that lies on another node.
+    /// Fetches a chunk of the update that is staged on another node.
     pub(super) async fn piece(&self, node: u64, offset: u64) -> Result<Bytes, String> {
         let mut tries = 0;
         loop {
@@ -137,7 +136,7 @@ impl Updates {
     }
 }
 
-/// Answers other nodes.
+/// Handles update requests from other nodes.
 pub(super) struct Answerer(pub(super) Weak<Updates>);
 
 impl Handler for Answerer {

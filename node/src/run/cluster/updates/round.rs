@@ -1,4 +1,5 @@
-//! A round through the nodes: what is done next with the one whose turn it is. No clock and no network here.
+//! The state machine of a rolling update, which decides the next action for the current node. It
+//! uses neither a clock nor the network.
 
 use std::time::Duration;
 
@@ -7,58 +8,62 @@ use serde::{Deserialize, Serialize};
 
 use super::peers::NodeSaid;
 
-/// How long a node and the cluster may take to be well before a node is touched.
+/// How long the rollout waits for a node and the cluster to become healthy before it updates the
+/// node.
 const CALM: Duration = Duration::from_secs(15 * 60);
-/// How long writing may take: a node fetches the update over the line between sites.
+/// How long the installation may take. A node may have to fetch the update over a link between
+/// sites.
 const WRITE: Duration = Duration::from_secs(2 * 3600);
-/// How long a node may take to stop after it was told to start again.
+/// How long a node may take to shut down after the restart request.
 const STOP: Duration = Duration::from_secs(5 * 60);
-/// After which it is told once more: it may not have heard.
+/// The delay after which the restart request is sent again, in case it was lost.
 const REMIND: Duration = Duration::from_secs(60);
-/// How long its silence is no fault then: why it does not answer would frighten.
+/// How long a rebooting node may be unreachable before the connection error is shown, which would
+/// needlessly alarm administrators.
 const SILENCE: Duration = Duration::from_secs(10 * 60);
-/// How long a release may take to be judged: three tries of ten minutes each, and the way back.
+/// How long the trial of a release may take: three attempts of ten minutes each, plus the rollback.
 const JUDGE: Duration = Duration::from_secs(45 * 60);
 
-/// A round, as its leader keeps it.
+/// A rolling update, as persisted by its coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Round {
-    /// As everybody sees it.
+    /// The status that the API shows.
     pub(super) shown: UpdateRound,
-    /// Size of the update.
+    /// The size of the update in bytes.
     pub(super) size: u64,
-    /// What was done with the first that waits.
+    /// The step that the first waiting node has reached.
     pub(super) step: Step,
 }
 
-/// What was done with a node.
+/// The step that a node has reached in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Step {
-    /// Nothing yet.
+    /// No request has been sent yet.
     Begun,
-    /// It was told to write the update.
+    /// The node was asked to install the update.
     Writing,
-    /// It was told to start again.
+    /// The node was asked to restart.
     Starting,
 }
 
-/// What is to be done.
+/// The next action of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Look again in a moment; what is waited for.
+    /// Poll again shortly. The string describes what the rollout is waiting for.
     Wait(String),
-    /// Tell it to write the update.
+    /// Ask the node to install the update.
     Write,
-    /// Tell it to start again.
+    /// Ask the node to restart.
     Start,
-    /// It runs the release and has kept it.
+    /// The node runs the new release, which has passed its trial.
     Good,
-    /// This is the end of the round; why.
+    /// Abort the rollout for the given reason.
     Stop(String),
 }
 
-/// What a look at the node leads to. `calm`: whether all others are well; `waited`: since the step began.
+/// Decides the next action from the state that the node reported. `health` is whether the rest of
+/// the cluster is healthy, and `waited` is the time since the step began.
 pub(super) fn next(
     step: Step,
     version: &str,
@@ -108,7 +113,7 @@ pub(super) fn next(
         Step::Writing => match &said.work {
             Some(work) if work.failed => Next::Stop(work.text.clone()),
             Some(work) => patient(WRITE, work.text.clone()),
-            // it was started again in the middle
+            // The node restarted during the installation.
             None if waited < WRITE => Next::Write,
             None => Next::Stop("it does not write the update".to_owned()),
         },
@@ -124,13 +129,13 @@ pub(super) fn next(
 }
 
 impl Round {
-    /// The node whose turn it is; `None`: the round is over.
+    /// Returns the node that is being updated, or `None` if the rollout has ended.
     pub(super) fn turn(&self) -> Option<u64> {
         let runs = self.shown.state == RoundState::Running;
         self.shown.waiting.first().copied().filter(|_| runs)
     }
 
-    /// Takes in what comes next. True: something has changed that must be kept.
+    /// Applies an action to the rollout state. Returns true if the change must be persisted.
     pub(super) fn take(&mut self, next: &Next) -> bool {
         let before = self.clone();
         let shown = &mut self.shown;
@@ -159,7 +164,7 @@ impl Round {
                 shown.note = format!("node {node}: {text}");
             }
         }
-        // what only tells how far it is, need not last
+        // A progress message alone need not be persisted.
         !matches!(next, Next::Wait(_)) && *self != before
     }
 }

@@ -1,5 +1,5 @@
-//! Since when items are in their folder. Uids ascend, so it is enough to note once a day which one a folder would give next: a delivery
-//! does nothing for it.
+//! Tracks when items arrived in their folder. UIDs ascend, so it is enough to record each folder's
+//! UIDNEXT once a day, and deliveries incur no extra cost.
 
 use super::super::{Step, Stop, names};
 use crate::{
@@ -7,11 +7,13 @@ use crate::{
     rows::{MailboxRow, sack::Stamp},
 };
 
-/// Most notes of one folder. Beyond them every other old one is forgotten: its items count as having come with the next.
+/// The maximum number of stamps per folder. At the limit, every second old stamp is dropped, and
+/// its items are attributed to the next stamp.
 const NOTES: usize = 800;
 
 impl Step<'_> {
-    /// A folder was renamed. If it is below another one now, as in the trash, its items have only just come there.
+    /// Resets the arrival times after a folder was renamed to a different parent, such as Trash,
+    /// because its items have only just arrived there.
     pub(super) fn forget_entries(
         &self,
         mailbox: &MailboxRow,
@@ -40,7 +42,7 @@ impl Step<'_> {
             if last.is_some_and(|last| last.uid >= folder.uid_next) {
                 continue;
             }
-            // a clock that is behind must not make anything old
+            // A clock that is behind must not make items look older.
             let at = last.map_or(self.at, |last| last.at.max(self.at));
             Stamp { uid: folder.uid_next, at, by: String::new() }.save(self.db, folder.id)?;
             if notes.len() >= NOTES {

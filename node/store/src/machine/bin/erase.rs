@@ -1,4 +1,4 @@
-//! Erasing from the bin for good, by hand or when the time is over, in portions.
+//! Purges recoverable items in batches, on request or when they expire.
 
 use super::super::{Outcome, Step, Stop, sweep::PORTION};
 use crate::{
@@ -46,7 +46,7 @@ impl Step<'_> {
             self.erase_among(&mut mailbox, &mut sack, &old, &mut room)?;
             if room > 0 && last < Uid::MAX {
                 Stamp::forget(self.db, id, (0, last))?;
-                // so that a move looks at its properties again
+                // Raise the modseq so that a mailbox move copies the folder's properties again.
                 sack.folder.highest_modseq = mailbox.modseq;
                 sack.save(self.db)?;
             }
@@ -55,7 +55,8 @@ impl Step<'_> {
         Ok(Response::More(room == 0))
     }
 
-    /// Erases as many as there is room for, and says how many. A whole sack takes the room of one: the sweep does the rest.
+    /// Purges as many items as the budget allows and returns their number. A whole recovery folder
+    /// costs one unit, because the sweep erases its items later.
     fn erase_among(
         &self,
         mailbox: &mut MailboxRow,

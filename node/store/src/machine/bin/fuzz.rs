@@ -1,4 +1,4 @@
-//! Commands about the bin for the fuzzer to begin with, and what must hold after any of them.
+//! Seed commands and invariants for fuzzing recoverable items.
 
 use posthouse_cluster::Timestamp;
 
@@ -7,7 +7,7 @@ use crate::{
     UidSet,
 };
 
-/// Each query finds rows that are wrong.
+/// Queries that return a row only if an invariant is violated.
 pub(crate) const INVARIANTS: &[&str] = &[
     "SELECT 1 FROM trail WHERE mailbox NOT IN (SELECT id FROM mailboxes)",
     "SELECT 1 FROM objects o JOIN folders f ON f.id = o.folder
@@ -29,7 +29,7 @@ fn remove(mailbox: MailboxId, folder: FolderId, name: &str) -> Request {
     Request::ChangeObjects { mailbox, change: ObjectChange::Remove { folder, name, only, mail } }
 }
 
-/// A bin with a message and with the object `old` of a calendar.
+/// Returns the requests that make one message and the calendar object `old` recoverable.
 pub(crate) fn furniture(mailbox: MailboxId, calendar: FolderId) -> Vec<Request> {
     let message = Request::Remove { mailbox, folder: INBOX, uids: UidSet(vec![(4, 4)]) };
     vec![act(30, message), act(30, remove(mailbox, calendar, "old"))]

@@ -1,4 +1,5 @@
-//! Bin and trail of a mailbox that is handed over: they tell of the folders by the names that the heir has them under.
+//! Transfers the recoverable items and the audit log of a mailbox. Folder names are rewritten to
+//! the names that the folders have in the transfer target.
 
 use super::super::{Step, Stop, heir::heirs_name, objects::folder_name};
 use crate::{
@@ -11,7 +12,8 @@ use crate::{
 };
 
 impl Step<'_> {
-    /// The sack of the heir that takes the items of this one, with their uids.
+    /// Returns the recovery folder in the transfer target that receives the items of this one under
+    /// the same UIDs.
     pub(in crate::machine) fn heirs_sack(
         &self,
         heir: &mut MailboxRow,
@@ -24,7 +26,8 @@ impl Step<'_> {
             Some(known) => known.folder.id,
             None => self.add_folder(heir, &name, FolderUse::Bin, false)?,
         };
-        // each time: more may have been deleted since the last portion
+        // The properties are copied for every batch, because more items may have been deleted since
+        // the last one.
         let mut properties = read::properties(self.db, id)?;
         for one in properties.iter_mut().filter(|one| one.name == Property::NAME) {
             one.value = one.value.take().map(|name| format!("{name} ({under})"));
@@ -41,7 +44,7 @@ impl Step<'_> {
         self.any_folder(heir, made)
     }
 
-    /// Hands over a portion of the trail; whether there was any.
+    /// Transfers one batch of the audit log and returns whether there was anything to transfer.
     pub(in crate::machine) fn hand_over_trail(
         &self,
         source: &MailboxRow,

@@ -1,4 +1,5 @@
-//! Getting things back from the bin, in portions. What has come back is in the bin no more, so asking twice does it once.
+//! Recovers deleted items in batches. A recovered item stops being recoverable, so a repeated
+//! request has no further effect.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -15,7 +16,7 @@ use crate::{
     },
 };
 
-/// One portion on its way back.
+/// The state of one batch of a recovery.
 struct Way<'a> {
     mailbox: MailboxRow,
     pick: &'a Pick,
@@ -32,7 +33,7 @@ impl Step<'_> {
         to: Option<&str>,
     ) -> Outcome {
         let mut way = Way { mailbox, pick, to, room: PORTION, taken: Taken::default() };
-        // a folder may be refused after others have been filled
+        // One folder may be refused after others have already been written.
         self.db.execute_batch("SAVEPOINT recover")?;
         let told = self.events.len();
         if let Err(stop) = self.recover_portion(&mut way) {
@@ -47,7 +48,8 @@ impl Step<'_> {
     fn recover_portion(&mut self, way: &mut Way<'_>) -> Result<(), Stop> {
         way.mailbox.modseq += 1;
         let mut sacks = Sack::all(self.db, &way.mailbox)?;
-        // messages keep their order; of objects with one UID the one that was deleted last comes back
+        // Messages keep their order. Among objects with the same UID, the most recently deleted one
+        // is recovered.
         sacks.sort_by_key(|sack| match sack.label.purpose.is_mail() {
             true => (false, sack.last.0),
             false => (sack.label.kind == Kind::Replaced, u64::MAX - sack.last.0),
@@ -114,11 +116,11 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The folder for the messages of a sack, made if it is not there.
+    /// Returns the destination for the messages of a recovery folder, and creates it if necessary.
     fn mail_target(&mut self, way: &mut Way<'_>, sack: &Sack) -> Result<FolderRow, Stop> {
         let from = &sack.origin.name;
         let name = match way.to {
-            // a tree stays one
+            // Preserve the folder hierarchy below the destination.
             Some(to) => {
                 let below = way.pick.folder.as_ref().and_then(|above| from.strip_prefix(above));
                 Bounds::NOW.check(&format!("{to}{}", below.unwrap_or_default()))?
@@ -138,14 +140,16 @@ impl Step<'_> {
         self.folder_named(&way.mailbox, &name)
     }
 
-    /// Nobody is invited: guests keep what they were told last.
+    /// Recovers objects. No scheduling messages are sent, so attendees keep the state that they
+    /// last received.
     fn recover_objects(
         &mut self,
         way: &mut Way<'_>,
         mut sack: Sack,
         uids: &UidSet,
     ) -> Result<(), Stop> {
-        // those that are in the way stay, so that there is no saying how many have to be looked at
+        // Conflicting objects stay in place, so the number of items to examine cannot be bounded in
+        // advance.
         let items = self.among(&sack.row, uids, usize::MAX)?;
         let (mut target, mut back) = (None, Vec::new());
         for item in items.into_iter().rev() {
@@ -184,7 +188,7 @@ impl Step<'_> {
         }
     }
 
-    /// With the name and the UID that it had.
+    /// Loads a deleted object with its original name and UID.
     fn sacked_object(&self, sack: &Sack, item: &ItemRow) -> Result<Option<ObjectRow>, Stop> {
         let columns = object::COLUMNS;
         let sql =
@@ -199,7 +203,7 @@ impl Step<'_> {
         Ok(found)
     }
 
-    /// The body of the object that has a UID.
+    /// Returns the body of the object with this UID.
     fn body_with(&self, folder: &FolderRow, ident: &str) -> Result<Option<i64>, Stop> {
         let sql =
             "SELECT i.body FROM objects o JOIN items i ON i.folder = o.folder AND i.uid = o.uid
@@ -208,7 +212,7 @@ impl Step<'_> {
         Ok(cached(self.db, sql)?.query_row(key, |row| row.get(0)).optional()?)
     }
 
-    /// Its own name, unless another object has that by now.
+    /// Returns the object's original name, or a generated one if that name is now taken.
     fn free_name(&self, folder: &FolderRow, object: &ObjectRow) -> Result<String, Stop> {
         let sql = "SELECT 1 FROM objects WHERE folder = ? AND name = ? AND uid > 0";
         let ending = if folder.folder.purpose == FolderUse::Contacts { "vcf" } else { "ics" };
@@ -220,7 +224,7 @@ impl Step<'_> {
         Ok(name)
     }
 
-    /// The folder for the objects of a sack, made if it is not there.
+    /// Returns the destination for the objects of a recovery folder, and creates it if necessary.
     fn object_target(&mut self, way: &mut Way<'_>, sack: &Sack) -> Result<FolderRow, Stop> {
         let purpose = sack.label.purpose;
         if let Some(to) = way.to {
@@ -238,7 +242,8 @@ impl Step<'_> {
             let name = folder_name(purpose, &slug)?;
             match FolderRow::by_name(self.db, &way.mailbox, &name)? {
                 Some(there) if there.folder.purpose == purpose => return Ok(there),
-                // a list of tasks where a calendar was
+                // The name is taken by a folder of another kind, such as a task list in place of a
+                // calendar.
                 Some(there) => slug = format!("recovered-{}", there.folder.id.0),
                 None => break name,
             }

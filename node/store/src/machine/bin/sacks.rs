@@ -1,4 +1,4 @@
-//! Putting things into sacks and taking them out, within the bounds of a bin.
+//! Adds items to recovery folders and removes them, within the limits on recoverable items.
 
 use rusqlite::params;
 
@@ -15,12 +15,14 @@ use crate::{
     },
 };
 
-/// Deletions that one sack takes: its properties travel in one piece.
+/// The maximum number of deletions per recovery folder. Its properties are copied in a single chunk
+/// when the mailbox moves.
 const DELETIONS: u32 = 500;
-/// A sack takes no more when it has such a part of a bin's bounds, so that little is lost when the oldest one has to go.
+/// A recovery folder is closed when it reaches the limits divided by this number, so that little is
+/// lost when the oldest one is purged.
 const PARTS: u64 = 8;
 
-/// What a bin has, or may have.
+/// The totals of the recoverable items in a mailbox.
 #[derive(Clone, Copy)]
 struct Load {
     sacks: u64,
@@ -37,7 +39,8 @@ impl Load {
 }
 
 impl Step<'_> {
-    /// Their bodies are referenced already. The mailbox is saved by the caller.
+    /// Adds deleted items to a recovery folder. The caller has already taken references to their
+    /// bodies and must save the mailbox.
     pub(super) fn sack_items(
         &self,
         mailbox: &mut MailboxRow,
@@ -55,7 +58,8 @@ impl Step<'_> {
             item.flags &= !Flags::DELETED;
             let uid = self.add_item(mailbox, &mut sack, item)?;
             if let Some(mut object) = object.take() {
-                // the same name or UID may be deleted again
+                // Prefix the item's UID, because an object with the same name or UID may be deleted
+                // again.
                 object.name = format!("{uid} {}", object.name);
                 object.facts.ident = format!("{uid} {}", object.facts.ident);
                 let (new, modseq) = (ObjectId(self.next("object")?), mailbox.modseq);
@@ -66,7 +70,7 @@ impl Step<'_> {
         self.keep_bounds(mailbox, id, acting.keep)
     }
 
-    /// The sack that takes what is deleted from a folder.
+    /// Returns the open recovery folder for deletions from a folder.
     fn open_sack(
         &self,
         mailbox: &mut MailboxRow,
@@ -92,7 +96,7 @@ impl Step<'_> {
         self.any_folder(mailbox, id)
     }
 
-    /// Makes a folder a sack that nothing is put into.
+    /// Turns a folder into a recovery folder that accepts no further items.
     fn close_sack(&self, mailbox: &MailboxRow, id: FolderId) -> Result<(), Stop> {
         let sql = "UPDATE folders SET name = ? || id, purpose = ?, subscribed = 0, modseq = ? WHERE id = ?";
         let purpose = purpose_number(FolderUse::Bin);
@@ -105,7 +109,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The folder becomes a sack, with its items as they are.
+    /// Turns a deleted folder into a recovery folder, leaving its items in place.
     pub(super) fn sack_folder(
         &self,
         mailbox: &MailboxRow,
@@ -129,7 +133,8 @@ impl Step<'_> {
         })?)
     }
 
-    /// The oldest sacks go until the bin is within its bounds; never the one that was just filled.
+    /// Purges the oldest recovery folders until the limits are met. The folder that was just
+    /// written is never purged.
     fn keep_bounds(&self, mailbox: &MailboxRow, newest: FolderId, keep: Keep) -> Result<(), Stop> {
         let mut load = self.load(mailbox)?;
         if keep.held || !load.is_above(mailbox, 1) {
@@ -138,7 +143,8 @@ impl Step<'_> {
         let mut sacks = Vec::new();
         for row in FolderRow::all(self.db, mailbox)? {
             if row.is_sack() && row.folder.id != newest {
-                // not by its modseq alone: that also rises when something is taken out
+                // The modseq alone does not give the age, because it also rises when items are
+                // removed.
                 sacks.push((Stamp::last(self.db, row.folder.id)?.map(|last| last.at), row));
             }
         }
@@ -155,7 +161,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Where nothing may leave the bin, only a refusal bounds it.
+    /// Refuses a deletion that would exceed the limits of a mailbox on hold, where nothing may be
+    /// purged.
     pub(super) fn check_held_room(&self, mailbox: &MailboxRow) -> Result<(), Stop> {
         if self.load(mailbox)?.is_above(mailbox, Keep::HELD) {
             let text = "room for deleted items; ask an administrator for a larger quota";
@@ -164,7 +171,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The first items among some uids.
+    /// Returns the first `limit` items with the given UIDs.
     pub(super) fn among(
         &self,
         sack: &FolderRow,
@@ -185,7 +192,8 @@ impl Step<'_> {
         Ok(found)
     }
 
-    /// Takes items out as of the mailbox's present modseq; the sack goes with the last one.
+    /// Removes items from a recovery folder at the mailbox's current modseq, and discards the
+    /// folder once it is empty.
     pub(super) fn unsack(
         &self,
         mailbox: &mut MailboxRow,

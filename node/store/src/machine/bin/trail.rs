@@ -1,4 +1,5 @@
-//! Writing the trail: a row for up to a hundred messages to which the same has happened.
+//! Writes the audit log. One row covers up to a hundred messages that were subject to the same
+//! action.
 
 use posthouse_cluster::Timestamp;
 use rusqlite::params;
@@ -11,7 +12,7 @@ use crate::{
 };
 
 impl Step<'_> {
-    /// Something has happened to messages, between two folders.
+    /// Logs an action on individual messages, with the source and target folders.
     pub(super) fn trace(
         &self,
         mailbox: &MailboxRow,
@@ -27,7 +28,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Something has happened to so many items, which are not named: that would take time for each.
+    /// Logs an action on a number of items without listing them, which would take time per item.
     pub(super) fn trace_many(
         &self,
         mailbox: &MailboxRow,
@@ -57,7 +58,8 @@ impl Step<'_> {
         at: Timestamp,
         traces: &Traces,
     ) -> Result<(), Stop> {
-        // a trail that begins anew begins above all numbers that it has had: a move goes on behind the last one that it has seen
+        // An empty log restarts above every number that it has used, because a mailbox move resumes
+        // after the last number that it has seen.
         let last = Some(read::trail::last(self.db, mailbox)?).filter(|last| *last > 0);
         let number = last.unwrap_or(self.at.0).saturating_add(traces.lines());
         let bytes = postcard::to_stdvec(traces)?.into();
@@ -81,7 +83,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Erases up to so many rows that have had their time, and says how many.
+    /// Deletes up to `limit` expired rows and returns their number.
     pub(super) fn expire_trail(&self, mailbox: &MailboxRow, limit: usize) -> Result<usize, Stop> {
         let sql = "DELETE FROM trail WHERE mailbox = ?1 AND number IN
             (SELECT number FROM trail WHERE mailbox = ?1 AND at < ?2 ORDER BY at, number LIMIT ?3)";

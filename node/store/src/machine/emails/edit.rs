@@ -1,4 +1,4 @@
-//! Making, changing and destroying emails by their ids.
+//! Creates, updates and destroys emails by id.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,13 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, email::EmailRow},
 };
 
-/// An edit that may be done.
+/// A validated edit.
 struct Plan {
     source: FolderRow,
     item: ItemRow,
-    /// Other flags than it has.
+    /// The new flags, if they differ from the current ones.
     flags: Option<(u8, Option<String>)>,
-    /// Another folder than it is in.
+    /// The target folder, if it differs from the current one.
     target: Option<FolderRow>,
 }
 
@@ -55,7 +55,7 @@ impl Step<'_> {
             if let Some(target) = &target {
                 (now.folder, now.uid) = (target.folder.id, target.folder.uid_next);
                 self.email_moves(&mailbox, (from, item.uid), (now.folder, now.uid))?;
-                // the reference goes along; add_item takes a second one
+                // Keep the body referenced during the move. `add_item` takes over this reference.
                 self.add_references(item.body, 1)?;
             }
             if leaves {
@@ -184,11 +184,11 @@ impl Step<'_> {
     }
 }
 
-/// Flags as they are stored after some changes; `None` if they are not allowed.
+/// Returns the stored form of the flags after the changes, or `None` if the result is invalid.
 fn changed_flags(item: &ItemRow, changes: &[(FlagChange, Flags)]) -> Option<(u8, Option<String>)> {
     let mut now = item.flags();
     for (change, by) in changes {
-        // so that each step takes a short time
+        // Bound the time that each change takes.
         if by.keywords.len().max(now.keywords.len()) > 2 * Flags::MAX_KEYWORDS {
             return None;
         }

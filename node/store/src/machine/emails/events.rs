@@ -1,4 +1,4 @@
-//! What became of emails, in the order in which it happened.
+//! The ordered log of changes to emails.
 
 use rusqlite::{OptionalExtension, Row};
 
@@ -8,13 +8,15 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, email::EmailRow, signed, unsigned},
 };
 
-/// For so many milliseconds events are remembered at least (RFC 8620 §5.2),
+/// The minimum time for which events are retained (RFC 8620 §5.2), subject to [`MAX_EVENTS`].
 const REMEMBERED: u64 = 30 * 24 * 3600 * 1000;
-/// unless there are more than these: then beginning anew is less work for a program, too.
+/// The maximum number of events. Beyond it, a full resynchronisation is also cheaper for the
+/// client.
 pub(crate) const MAX_EVENTS: u64 = if cfg!(test) { 2048 } else { 51_200 };
-/// Old events are looked for after so many new ones.
+/// Old events are pruned each time this many new ones have been logged.
 const LOOK: u64 = 256;
-/// Most emails of a folder that goes as a whole of which each gets an event.
+/// The maximum number of emails for which individual events are logged when a whole folder is moved
+/// or deleted.
 pub(crate) const TOLD: i64 = 1000;
 
 impl Step<'_> {
@@ -35,14 +37,15 @@ impl Step<'_> {
         let values = [signed(modseq), is_new.into(), mailbox.row];
         let read = |row: &Row<'_>| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?)));
         match cached(self.db, sql)?.query_row(values, read).optional()? {
-            // the beginning of this very change is forgotten already
+            // Earlier events of this same change have already been pruned.
             Some((_, horizon)) if horizon >= modseq => self.forget_events_up_to(mailbox, horizon),
             Some((logged, _)) if logged.is_multiple_of(LOOK) => self.forget_events(mailbox, logged),
             _ => Ok(()),
         }
     }
 
-    /// Whether it is the first one of its email at its modseq; a further one says where the email went.
+    /// Stores an event and returns whether it is the first for its email at its modseq. A further
+    /// event only updates the destination.
     pub(super) fn put_event(&self, mailbox: &MailboxRow, event: &EmailEvent) -> Result<bool, Stop> {
         let [from, to] = [event.from, event.to].map(|folder| folder.map_or(0, |id| signed(id.0)));
         let (modseq, id) = (signed(event.modseq), signed(event.id.0));
@@ -57,8 +60,9 @@ impl Step<'_> {
         Ok(false)
     }
 
-    /// All emails of a folder go to another one, or away; whether there are any. Takes no longer for a large folder: nobody is told
-    /// of each of its emails, everybody begins anew.
+    /// Logs that all emails of a folder are moved or deleted, and returns whether there are any.
+    /// The time is bounded: for a large folder the log is pruned instead, which makes all clients
+    /// resynchronise.
     pub(in crate::machine) fn log_folder(
         &self,
         mailbox: &MailboxRow,

@@ -1,4 +1,4 @@
-//! Commands about emails for the fuzzer to begin with, and what must hold after any of them.
+//! Seed commands and invariants for fuzzing emails.
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
@@ -8,7 +8,7 @@ use crate::{
     NewEmail, Numbering, Request,
 };
 
-/// Each query finds rows that are wrong.
+/// Queries that return a row only if an invariant is violated.
 pub(crate) const INVARIANTS: &[&str] = &[
     "SELECT 1 FROM emails e WHERE NOT EXISTS (SELECT 1 FROM items i
         WHERE (i.folder, i.uid, i.flags, i.body) = (e.folder, e.uid, e.flags, e.body)
@@ -41,12 +41,12 @@ fn upload(bytes: &'static [u8]) -> EmailChange {
     EmailChange::Upload(Message(Bytes::from_static(bytes)))
 }
 
-/// Two emails of one thread in the first folder, and an upload.
+/// Returns the requests that create two emails of one thread in the first folder, and an upload.
 pub(crate) fn furniture(mailbox: MailboxId) -> [Request; 2] {
     [number(&[1, 2]), upload(b"bytes")].map(|change| Request::ChangeEmails { mailbox, change })
 }
 
-/// Changes of what [`furniture`] put there.
+/// Returns requests that modify the data created by [`fixture`].
 pub(crate) fn seeds(mailbox: MailboxId) -> [Request; 4] {
     let flags = Flags { system: Flags::SEEN, keywords: vec!["$Junk".into()] };
     let update =

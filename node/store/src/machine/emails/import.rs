@@ -1,4 +1,4 @@
-//! Emails of a mailbox that arrives.
+//! Imports the emails of a mailbox that is being moved into this store.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// No counter gets so far: what says so is damaged.
+/// No counter reaches this value, so a larger id indicates corruption.
 const LAST_ID: u64 = 1 << 60;
 
 fn check_id(id: u64) -> Result<(), Stop> {
@@ -26,7 +26,8 @@ fn check_id(id: u64) -> Result<(), Stop> {
 }
 
 impl Step<'_> {
-    /// [`crate::Portion::Emails`]. Those whose items have gone meanwhile are left out.
+    /// Imports [`crate::MoveChunk::Emails`]. Emails whose items have since been removed are
+    /// skipped.
     pub(in crate::machine) fn import_emails(
         &self,
         mailbox: &MailboxRow,
@@ -53,7 +54,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// [`crate::Portion::EmailEvents`].
+    /// Imports [`crate::MoveChunk::EmailEvents`].
     pub(in crate::machine) fn import_events(
         &self,
         mailbox: &MailboxRow,
@@ -62,7 +63,7 @@ impl Step<'_> {
         events.iter().try_for_each(|event| self.put_event(mailbox, event).map(drop))
     }
 
-    /// [`crate::Portion::EmailsState`].
+    /// Imports [`crate::MoveChunk::EmailsState`].
     pub(in crate::machine) fn import_emails_state(
         &self,
         mailbox: &MailboxRow,
@@ -85,7 +86,7 @@ impl Step<'_> {
         Ok(EmailNumbers { logged, ..numbers }.save(self.db, mailbox.row)?)
     }
 
-    /// [`crate::Portion::Upload`].
+    /// Imports [`crate::MoveChunk::Upload`].
     pub(in crate::machine) fn import_upload(
         &self,
         mailbox: &MailboxRow,
@@ -96,7 +97,8 @@ impl Step<'_> {
         self.upload(mailbox.row, body, at)
     }
 
-    /// The mailbox goes on from an older copy: emails keep their ids, and programs ask for all of them anew.
+    /// Resets the email state of a mailbox that resumes from an older copy. Emails keep their ids,
+    /// but clients must resynchronise.
     pub(in crate::machine) fn renew_emails(&self, mailbox: &MailboxRow) -> Result<(), Stop> {
         let old = EmailNumbers::load(self.db, mailbox.row)?;
         if old.is_none() && NotedRow::all(self.db, mailbox.row)?.is_empty() {
@@ -109,7 +111,7 @@ impl Step<'_> {
             cached(self.db, sql)?.execute([mailbox.row])?;
         }
         let numbers = self.first_numbers(mailbox, old.map_or(0, |old| old.next_id))?;
-        // the lost store may have given out more
+        // The lost store may have allocated further ids.
         let next_id = numbers.next_id + (1 << 20);
         Ok(EmailNumbers { next_id, ..numbers }.save(self.db, mailbox.row)?)
     }

@@ -1,4 +1,4 @@
-//! Giving items their ids and threads.
+//! Assigns email ids and threads to items.
 
 use rusqlite::{OptionalExtension, params};
 
@@ -12,11 +12,12 @@ use crate::{
     },
 };
 
-/// Most removed folders of a mailbox that are remembered.
+/// The maximum number of deleted folders that are tracked per mailbox.
 const MAX_GONE: i64 = 1000;
 
 impl Step<'_> {
-    /// [`crate::EmailChange::Number`]. What has changed since the leader looked is left out.
+    /// Applies [`crate::EmailChange::AssignIds`]. Items that have changed since the leader read
+    /// them are skipped.
     pub(super) fn number(
         &mut self,
         mut mailbox: MailboxRow,
@@ -43,7 +44,8 @@ impl Step<'_> {
                     folder.folder.highest_modseq = mailbox.modseq;
                 }
             }
-            // joined with the span that is known, or else in its place: nothing but a hint where to look next
+            // Merge the span with the stored one if they adjoin, and otherwise replace it. The span
+            // is only a hint for where to scan next.
             let sql = "UPDATE email_folders SET
                            low = iif(?3 <= high + 1 AND ?4 + 1 >= low, min(low, ?3), ?3),
                            high = iif(?3 <= high + 1 AND ?4 + 1 >= low, max(high, ?4), ?4)
@@ -58,7 +60,8 @@ impl Step<'_> {
         Ok(mailbox.save(self.db)?)
     }
 
-    /// Notes which folders have come, gone or changed, as of the mailbox's modseq; whether any have.
+    /// Records the created, deleted and changed folders at the mailbox's modseq, and returns
+    /// whether there are any.
     pub(super) fn note_folders(&self, mailbox: &MailboxRow) -> Result<bool, Stop> {
         let (folders, noted) =
             (read::mail_folders(self.db, mailbox)?, NotedRow::all(self.db, mailbox.row)?);
@@ -84,8 +87,9 @@ impl Step<'_> {
         Ok(true)
     }
 
-    /// Numbers with which no earlier state is valid. Ids go on from the time: a mailbox that begins anew, or comes from a backup,
-    /// must not give out ids that programs know as other emails.
+    /// Returns counters that invalidate every earlier state. Ids are seeded from the current time,
+    /// so that a mailbox which is re-created or restored from a backup does not reuse ids that
+    /// clients know as other emails.
     pub(super) fn first_numbers(
         &self,
         mailbox: &MailboxRow,
@@ -112,7 +116,8 @@ impl Step<'_> {
         item: ItemRow,
         gist: &Gist,
     ) -> Result<EmailRow, Stop> {
-        // a thread has a number of its own: that of its first email would tell of one in a folder that somebody may not see
+        // A thread gets its own id. Reusing the id of its first email could reveal an email in a
+        // folder that the user may not see.
         let thread = match self.thread_for(mailbox, gist)? {
             Some(thread) => thread,
             None => ThreadId(self.next_id(mailbox)?),
@@ -135,7 +140,8 @@ impl Step<'_> {
         Ok(unsigned(cached(self.db, sql)?.query_row([mailbox.row], |row| row.get(0))?))
     }
 
-    /// The first thread with room that the latest email with one of these links is in.
+    /// Returns the thread of the latest email that shares a threading key, trying each key in turn
+    /// and skipping full threads.
     fn thread_for(&self, mailbox: &MailboxRow, gist: &Gist) -> Result<Option<ThreadId>, Stop> {
         let latest = "SELECT thread FROM email_links WHERE mailbox = ? AND link = ?
                       ORDER BY id DESC LIMIT 1";

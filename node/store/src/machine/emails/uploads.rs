@@ -1,4 +1,4 @@
-//! Bytes that a mailbox keeps for a day without an item.
+//! Uploads: blobs that a mailbox keeps for one day without an item.
 
 use posthouse_cluster::Timestamp;
 use rusqlite::{Connection, params};
@@ -10,20 +10,20 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-/// For so many milliseconds.
 const KEPT: u64 = 24 * 3600 * 1000;
 
-/// Whether there are some for [`crate::Request::Sweep`] to erase.
+/// Returns whether there are expired uploads for [`crate::Request::Sweep`] to erase.
 pub(crate) fn has_old_uploads(db: &Connection, now: Timestamp) -> rusqlite::Result<bool> {
     cached(db, "SELECT 1 FROM uploads WHERE at < ?")?.exists([signed(now.0.saturating_sub(KEPT))])
 }
 
 impl Step<'_> {
-    /// Beyond the limits the oldest ones go (RFC 8620 §6.1).
+    /// Stores an upload. If the limits are exceeded, the oldest uploads are removed
+    /// (RFC 8620 §6.1).
     pub(super) fn upload(&self, mailbox: i64, new: &NewBody, at: Timestamp) -> Result<(), Stop> {
         let body = self.take_body(new, 1)?;
         self.hold(mailbox, body)?;
-        // the same bytes again are kept once, from now on
+        // A repeated upload of the same blob is stored once and restarts its retention period.
         self.drop_upload(mailbox, body)?;
         let sql = "SELECT u.body, b.size FROM uploads u JOIN bodies b ON b.id = u.body
                    WHERE u.mailbox = ? ORDER BY u.at DESC, b.hash";
@@ -54,7 +54,7 @@ impl Step<'_> {
         self.drop_found("SELECT mailbox, body FROM uploads WHERE mailbox = ?", mailbox)
     }
 
-    /// A portion of those that have had their time.
+    /// Removes a batch of expired uploads.
     pub(in crate::machine) fn drop_old_uploads(&self) -> Result<(), Stop> {
         let sql = format!(
             "SELECT mailbox, body FROM uploads WHERE at < ? ORDER BY at, mailbox, body LIMIT {PORTION}"

@@ -1,4 +1,4 @@
-//! A mailbox that comes from another store.
+//! The target side of a mailbox move.
 
 use posthouse_cluster::GroupId;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -9,11 +9,11 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed, unsigned},
 };
 
-/// States in the database, by their position.
+/// The states, indexed by their value in the database.
 const STATES: [ArrivalState; 4] =
     [ArrivalState::Arriving, ArrivalState::Dropping, ArrivalState::Dropped, ArrivalState::Active];
 
-/// What is known of a move into this store.
+/// The stored state of an incoming move.
 pub(super) struct ArrivalRow {
     pub id: MoveId,
     pub mailbox: MailboxId,
@@ -53,7 +53,7 @@ impl Step<'_> {
         if MailboxRow::load(self.db, mailbox)?.is_some() {
             return Err(Refusal::Limit("the mailbox is in this store already".into()).into());
         }
-        // what is left of an earlier stay has to go first: folders keep their ids
+        // The remains of an earlier copy must be erased first, because folders keep their ids.
         if is_coming(self.db, mailbox)? || super::open_departure(self.db, mailbox)?.is_some() {
             return Err(Refusal::Moving(mailbox).into());
         }
@@ -66,7 +66,7 @@ impl Step<'_> {
 
     pub(super) fn drop_arrival(&mut self, id: MoveId) -> Outcome {
         match ArrivalRow::load(self.db, id)?.map(|known| known.state) {
-            // a driver that comes late must find that it is over
+            // Record the move as dropped, so that a stale driver cannot start it.
             None => self.put_arrival(id, id.hidden(), GroupId(0), ArrivalState::Dropped)?,
             Some(ArrivalState::Active) => return Err(Refusal::MoveOver.into()),
             Some(ArrivalState::Dropped) => {}
@@ -112,7 +112,7 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// The mailbox was in another store and is back.
+    /// Records that the mailbox has returned from another store.
     pub(super) fn note_return(&self, mailbox: MailboxId) -> Result<(), Stop> {
         cached(
             self.db,
@@ -149,26 +149,26 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Places up to which the items and tombstones of a folder have arrived are needed no more.
+    /// Deletes the positions up to which the items and tombstones of a folder have been imported.
     pub(super) fn forget_arriving(&self, folder: &FolderRow) -> Result<(), Stop> {
         cached(self.db, "DELETE FROM arriving_folders WHERE folder = ?")?.execute([row(folder)])?;
         Ok(())
     }
 }
 
-/// Whether the mailbox is being copied here and not in use yet.
+/// Returns whether the mailbox is being copied into this store and is not active yet.
 pub(super) fn is_arriving(db: &Connection, mailbox: MailboxId) -> rusqlite::Result<bool> {
     cached(db, "SELECT 1 FROM arrivals WHERE mailbox = ? AND state = 0")?
         .exists([mailbox.0.as_bytes()])
 }
 
-/// Whether anything of a copy of the mailbox that is not in use is here.
+/// Returns whether this store holds any part of an inactive copy of the mailbox.
 pub(in crate::machine) fn is_coming(db: &Connection, mailbox: MailboxId) -> rusqlite::Result<bool> {
     cached(db, "SELECT 1 FROM arrivals WHERE mailbox = ? AND state < 2")?
         .exists([mailbox.0.as_bytes()])
 }
 
-/// Moves into this store that are not finished.
+/// Returns the unfinished incoming moves.
 pub(super) fn open_arrivals(
     db: &Connection,
 ) -> rusqlite::Result<Vec<(MoveId, MailboxId, GroupId)>> {
@@ -184,7 +184,7 @@ fn number(state: ArrivalState) -> i64 {
     STATES.iter().position(|known| *known == state).unwrap_or(0) as i64
 }
 
-/// How far a mailbox has arrived.
+/// Returns the progress of an incoming move.
 pub(crate) fn arrival(db: &Connection, id: MoveId) -> Result<Arrival, Stop> {
     let known = ArrivalRow::load(db, id)?.ok_or(Refusal::MoveOver)?;
     let mut folders = Vec::new();

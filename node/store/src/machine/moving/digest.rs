@@ -1,4 +1,5 @@
-//! One hash for all that a folder is: equal on both sides, or the mailbox is not switched.
+//! Computes a digest of the entire contents of a folder. A mailbox is switched to the target only
+//! if the digests match on both sides.
 
 use rusqlite::Connection;
 
@@ -13,7 +14,7 @@ use crate::{
     rows::{FolderRow, cached},
 };
 
-/// Hashes of these folders; those that do not exist are left out.
+/// Returns the digests of the given folders. Folders that do not exist are omitted.
 pub(crate) fn digests(
     db: &Connection,
     mailbox: MailboxId,

@@ -1,4 +1,4 @@
-//! What a move reads, each on one state of the database.
+//! The read requests of a mailbox move. Each runs on one snapshot of the database.
 
 use bytes::Bytes;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -15,15 +15,16 @@ use crate::{
     rows::{FolderRow, ItemRow, cached, object, signed, unsigned},
 };
 
-/// Remembered answers about one mailbox that go along, the newest ones: nobody asks again for what
-/// lies so many changes back.
+/// The number of a mailbox's newest cached responses that are exported. Older requests are too far
+/// back to be retried.
 const ANSWERS: i64 = 1000;
-/// Of these the newest ones, which somebody may be waiting for, go along in full; long ones before them are shortened.
+/// The number of newest responses that are exported in full, because a caller may still be waiting
+/// for them. Older long responses are shortened.
 const WHOLE: i64 = 16;
-/// Bytes of remembered answers in one portion.
+/// The maximum size of the cached responses in one chunk.
 const ANSWER_BYTES: usize = 4 << 20;
 
-/// The answer to an [`Export`].
+/// Executes an [`ExportRequest`].
 pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
     let exported = match what {
         Export::Departures => Exported::Departures(open_departures(db)?),
@@ -48,7 +49,7 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
         }
         Export::Emails { mailbox, folder, after, upto } => {
             let folder = read::any_folder(db, mailbox, folder)?;
-            // a deleted folder has them only because erasing them takes time
+            // A deleted folder still has email rows only because erasing them takes time.
             match folder.is_sack() {
                 true => Exported::Emails(Vec::new()),
                 false => Exported::Emails(moved::emails(db, &folder, after, upto)?),
@@ -77,7 +78,8 @@ pub(super) fn folder_state(row: FolderRow) -> FolderState {
     FolderState { folder: row.folder, horizon: row.horizon, tombstones: row.tombstones }
 }
 
-/// What is being moved has the id of its move or is frozen, and what is being erased has an id that begins with all bits set.
+/// Lists the active mailboxes. A mailbox that is being moved is frozen or has the id of its move,
+/// and a mailbox that is being erased has an id that starts with all bits set.
 fn mailboxes(db: &Connection, after: MailboxId) -> Result<Exported, Stop> {
     let sql =
         "SELECT uuid FROM mailboxes WHERE uuid > ? AND uuid < x'ffffffffffffffff' AND frozen = 0
@@ -138,7 +140,7 @@ fn items(
     Ok(Exported::Items(found.collect::<Result<_, _>>()?))
 }
 
-/// Objects of a folder in order of (modseq, id), removed ones too.
+/// Returns the objects of a folder, including deleted ones, ordered by (modseq, id).
 pub(super) fn objects(
     db: &Connection,
     folder: &FolderRow,

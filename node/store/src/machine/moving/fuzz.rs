@@ -1,4 +1,4 @@
-//! Commands of moves for the fuzzer to begin with.
+//! Seed commands for fuzzing mailbox moves.
 
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
@@ -16,7 +16,7 @@ const ARRIVING: MoveId = MoveId(8 << 64);
 const FOLDER: FolderId = FolderId(1 << 33);
 const BODY: &[u8] = b"Subject: moved\r\n\r\nmoved";
 
-/// A mailbox that leaves, and one that has arrived in part.
+/// Returns the requests that start one outgoing move and partially import another mailbox.
 pub(crate) fn furniture(leaves: MailboxId) -> Vec<Request> {
     let folder = Folder {
         id: FOLDER,
@@ -61,7 +61,7 @@ fn items(uids: &[u32]) -> Portion {
     Portion::Items { folder: FOLDER, items: uids.iter().map(item).collect(), until, messages }
 }
 
-/// Changes of what [`furniture`] put there.
+/// Returns requests that modify the data created by [`fixture`].
 pub(crate) fn seeds() -> Vec<Request> {
     let (folder, until) = (FOLDER, Position { modseq: 12, uid: 3 });
     let (id, thread, at) = (EmailId(2), ThreadId(1), Timestamp(5));

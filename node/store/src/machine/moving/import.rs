@@ -1,4 +1,4 @@
-//! Portions of a mailbox that arrives.
+//! Imports the chunks of a mailbox that is being moved into this store.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -17,20 +17,19 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, purpose_number, signed},
 };
 
-/// Items that are removed at once.
+/// The number of items that are removed per query.
 const REMOVED: i64 = 1000;
 
-/// Where the body of an arriving item is.
+/// The source of an imported item's body.
 enum Source<'a> {
-    /// The item is here already.
+    /// The item already exists.
     Item(ItemRow),
-    /// Another item or the spool has it.
+    /// Another item or the spool already references the body.
     Row(i64),
-    /// It came along.
+    /// The body is included in the command.
     New(&'a NewBody),
 }
 
-/// An arriving item that has been checked.
 struct Checked<'a> {
     item: MovedItem,
     system: u8,
@@ -53,7 +52,8 @@ impl Step<'_> {
         if step != known.step + 1 {
             return Err(Refusal::OutOfStep(known.step).into());
         }
-        // each portion is checked before it is written, but the last one may be refused
+        // Each chunk is validated before it is written, but a later chunk may be refused after
+        // earlier ones were written.
         self.db.execute_batch("SAVEPOINT import")?;
         let imported = parts.into_iter().try_for_each(|part| {
             let mut mailbox = self.mailbox(id.hidden())?;
@@ -166,7 +166,7 @@ impl Step<'_> {
             if let Some(before) = before
                 && before.is_sack() != (state.folder.purpose == FolderUse::Bin)
             {
-                // it was deleted, and is part of the bin now
+                // The folder was deleted and is now a recovery folder.
                 let (bytes, items) = (before.folder.size, u64::from(before.folder.exists));
                 mailbox.discount(&before, bytes, items);
                 mailbox.count(&FolderRow { folder: state.folder.clone(), ..before }, bytes, items);
@@ -178,7 +178,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Another folder of this name has been renamed or removed at the source, and that arrives too.
+    /// Renames another folder that has the same name. That folder was renamed or deleted in the
+    /// source, and the change will be imported too.
     fn make_way(&self, mailbox: &MailboxRow, state: &FolderState) -> Result<(), Stop> {
         cached(
             self.db,

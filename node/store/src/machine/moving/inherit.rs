@@ -1,4 +1,5 @@
-//! A mailbox whose other store is lost for good in the middle of its move: what is here of it is all that there is.
+//! Salvages a mailbox when the other store of its move is permanently lost, so that the data in
+//! this store is all that remains.
 
 use posthouse_cluster::GroupId;
 use rusqlite::{OptionalExtension, params};
@@ -9,8 +10,9 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed},
 };
 
-/// Numbers that are passed over: the lost store may have given them to items that somebody who has the folder open knows, and such a
-/// session goes on under the UIDVALIDITY that it has seen.
+/// The number of UIDs and modseqs that are skipped. The lost store may have assigned them to items
+/// known to a session that has the folder open, and such a session continues under the UIDVALIDITY
+/// that it has seen.
 const GAP: u32 = 1 << 20;
 
 impl Step<'_> {
@@ -31,7 +33,8 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    /// The mailbox has left to that store.
+    /// Returns the move by which the mailbox was detached from this store in favour of the lost
+    /// store.
     fn departure_to(&self, mailbox: MailboxId, lost: GroupId) -> Result<Option<Departure>, Stop> {
         let sql = format!(
             "SELECT {} FROM departures WHERE mailbox = ? AND target = ? AND state IN (3, 4)
@@ -52,13 +55,13 @@ impl Step<'_> {
             .optional()?)
     }
 
-    /// Gives the hidden mailbox its own name. Programs get to know all of it anew.
+    /// Gives the hidden mailbox its real id and forces clients to resynchronise all of it.
     fn take_over(&mut self, hidden: MailboxId, mailbox: MailboxId) -> Result<(), Stop> {
         let Some(mut left) = MailboxRow::load(self.db, hidden)? else { return Ok(()) };
         let (validity, modseq) = self.left_behind(mailbox)?.unwrap_or_default();
         left.next_validity = left.next_validity.max(validity).max(self.present_validity());
         let folders = FolderRow::all(self.db, &left)?;
-        // what has arrived in a first round is newer than what is known of the mailbox
+        // Data imported in the first round can be newer than the stored modseq of the mailbox.
         let highest = folders.iter().map(|folder| folder.folder.highest_modseq).max();
         let modseq = left.modseq.max(modseq).max(highest.unwrap_or(0));
         left.modseq = modseq.saturating_add(u64::from(GAP));
@@ -88,7 +91,7 @@ impl Step<'_> {
             .execute(params![mailbox.next_validity, row(&folder)])?;
         mailbox.next_validity += 1;
         if folder.folder.name.starts_with(char::is_control) {
-            // it was about to get another name at the source
+            // The folder has a temporary name, because it was being renamed in the source.
             let mut name = format!("Folder {}", id.0);
             while FolderRow::by_name(self.db, mailbox, &name)?.is_some() {
                 name.push('+');
@@ -99,7 +102,7 @@ impl Step<'_> {
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ? AND uid = 0",
-            // its item was about to follow
+            // Remove objects whose items had not been imported yet.
             "DELETE FROM objects WHERE folder = ?1
              AND uid NOT IN (SELECT uid FROM items WHERE folder = ?1)",
         ] {

@@ -1,4 +1,4 @@
-//! What became of emails, threads and folders since a state (RFC 8620 §5.2).
+//! Computes the changes to emails, threads and folders since a state (RFC 8620 §5.2).
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-/// Most ids in one answer.
+/// The maximum number of ids in one response.
 const MAX: u32 = 5000;
 
-/// Hands out the events behind a place, as long as `each` wants more.
+/// Passes the events after a cursor to `each` until it returns false.
 pub(super) fn events(
     db: &Connection,
     mailbox: i64,
@@ -62,20 +62,21 @@ impl<Id> Changed<Id> {
 }
 
 impl View<'_> {
-    /// Whether all events behind a place are known.
+    /// Returns whether the change log has all events after a cursor.
     pub(super) fn remembers(&self, since: Cursor) -> bool {
         let numbers = self.numbers();
         let first = numbers.horizon + u64::from(since.within.is_some());
         (first..=numbers.state).contains(&since.modseq)
     }
 
-    /// Whether the email was to be seen before an event, and whether it is afterwards.
+    /// Returns whether the email was visible before an event, and whether it is visible afterwards.
     fn sight(&self, event: &EmailEvent) -> (bool, bool) {
         let sees = |folder: Option<FolderId>| folder.is_some_and(|id| self.among.has(id));
         (sees(event.from), sees(event.to))
     }
 
-    /// Hands out events until `take` has no room for one, and says how far it got.
+    /// Passes events to `take` until it rejects one, and returns an empty change set with the
+    /// position reached.
     fn page<Id>(
         &self,
         since: Cursor,
@@ -87,7 +88,7 @@ impl View<'_> {
         let (mut upto, mut more) = (since, false);
         events(self.db, self.mailbox.row, since, |event| {
             more = !take(&event);
-            // a place must not name an email that may not be seen
+            // A cursor must not reveal an email that the user may not see.
             if !more && self.sight(&event) != (false, false) {
                 upto = Cursor { modseq: event.modseq, within: Some(event.id) };
             }
@@ -122,7 +123,7 @@ impl View<'_> {
             let (was, is) = self.sight(event);
             i64::from(is) - i64::from(was)
         };
-        // by how many emails each has grown within this answer, and behind it
+        // The net number of emails that each thread gained within this page, and after it.
         let mut threads = BTreeMap::<ThreadId, (i64, i64)>::new();
         let limit = limit.clamp(1, MAX) as usize;
         let mut changed = self.page(since, |event| {

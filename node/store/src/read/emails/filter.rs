@@ -1,4 +1,4 @@
-//! Whether an email belongs to a list, and where.
+//! Evaluates the filter and the sort order of an email query.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -15,17 +15,17 @@ use crate::{
     rows::email::EmailRow,
 };
 
-/// Bytes of a text that count for its place.
+/// The length of the prefix of a text that is used for sorting.
 const SORTED: usize = 80;
 
-/// What was looked up for the conditions of a filter that are about texts.
+/// The precomputed results of a filter's text conditions.
 #[derive(Default, Serialize)]
 pub(crate) struct Found {
-    /// For [`Filter::Words`]: rows of bodies, ascending.
+    /// For each [`EmailFilter::FullText`], the matching body row ids in ascending order.
     pub bodies: Vec<(Filter, Vec<i64>)>,
-    /// For [`Filter::Header`].
+    /// For each [`EmailFilter::Header`], the matching UIDs by folder.
     pub items: Vec<(Filter, BTreeMap<FolderId, UidSet>)>,
-    /// Not all mail was looked at.
+    /// Not all mail was searched.
     pub is_partial: bool,
 }
 
@@ -34,7 +34,7 @@ impl Found {
         self.bodies.iter().find(|(known, _)| known == filter).map_or(&[], |(_, bodies)| bodies)
     }
 
-    /// The fewest bodies that all emails of a list are among.
+    /// Returns the smallest known set of bodies that contains every email matching the filter.
     pub(super) fn narrowest(&self, filter: &Filter) -> Option<&[i64]> {
         match filter {
             Filter::Words(..) => Some(self.bodies_of(filter)),
@@ -46,7 +46,7 @@ impl Found {
     }
 }
 
-/// The conditions of a query that are about texts, unless it is too large.
+/// Returns the text conditions of a query, or a refusal if the query exceeds the limits.
 pub(crate) fn texts_in(query: &EmailQuery) -> Result<Vec<&Filter>, Refusal> {
     if query.sort.len() > EmailQuery::MAX_ORDERS {
         return Err(Refusal::Limit(format!("{} keys to sort by", EmailQuery::MAX_ORDERS)));
@@ -59,7 +59,7 @@ pub(crate) fn texts_in(query: &EmailQuery) -> Result<Vec<&Filter>, Refusal> {
             Some(text @ (Filter::Words(..) | Filter::Header(..))) if !texts.contains(&text) => {
                 texts.push(text);
             }
-            // each asks the database once for every thread
+            // Each of these conditions costs one database query per thread.
             Some(Filter::SomeInThread(_) | Filter::AllInThread(_)) => {
                 of_threads += 1;
                 if of_threads > 4 {
@@ -72,7 +72,8 @@ pub(crate) fn texts_in(query: &EmailQuery) -> Result<Vec<&Filter>, Refusal> {
     Err(Refusal::Limit(format!("{} conditions in a filter", EmailQuery::MAX_FILTERS)))
 }
 
-/// Narrows folders down to those that emails of a list can be in; whether the filter asks for no more than that.
+/// Restricts `folders` to those that can hold matching emails, and returns whether the filter has
+/// no other conditions.
 pub(crate) fn scope(filter: &Filter, folders: &mut BTreeSet<FolderId>) -> bool {
     match filter {
         Filter::In(only) => folders.retain(|folder| folder == only),
@@ -95,11 +96,11 @@ fn has(email: &EmailRow, keyword: &Keyword) -> bool {
     }
 }
 
-/// Judges emails for one query.
+/// Evaluates the emails of one query.
 pub(super) struct Judge<'a> {
     view: &'a View<'a>,
     found: &'a Found,
-    /// Whether some, and whether all emails of a thread have a flag.
+    /// For each thread and keyword, whether some and whether all of its emails have the keyword.
     threads: HashMap<(ThreadId, &'a Keyword), (bool, bool)>,
 }
 
@@ -153,7 +154,7 @@ impl<'a> Judge<'a> {
         Ok(both)
     }
 
-    /// Bytes whose order is that of the list. No two emails have the same ones.
+    /// Returns a key whose byte order is the sort order. No two emails have the same key.
     pub(super) fn key(&mut self, sort: &'a [Order], email: &EmailRow) -> Result<Vec<u8>, Stop> {
         let (item, mut key) = (&email.item, Vec::with_capacity(16));
         for (at, order) in sort.iter().enumerate() {
@@ -186,7 +187,7 @@ impl<'a> Judge<'a> {
         let (text, _) = Envelope::decode(&self.view.structure(email.item.body)?).text(which);
         let text = String::from_utf8_lossy(&text);
         let text = if which == Text::Subject { subject::base(&text).0 } else { &text };
-        // a folded text has no 0
+        // Case-folded text never contains a zero byte, so zero can terminate it.
         key.extend(text.bytes().take(SORTED).chain([0]));
         Ok(())
     }

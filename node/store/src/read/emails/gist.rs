@@ -1,4 +1,4 @@
-//! What an email needs to know of its message. Takes time in proportion to its length.
+//! Computes the summary of an email from its message, in time proportional to the message size.
 
 use std::collections::HashSet;
 
@@ -15,16 +15,16 @@ use crate::{
     },
 };
 
-/// References that count: the first, and the last ones.
+/// The number of references that are used for threading: the first and the most recent ones.
 const REFERENCES: usize = 10;
-/// Bytes of a text in which a preview is looked for.
+/// The length of the prefix of a text in which the preview is sought.
 const LOOKED_AT: usize = 256 << 10;
-/// What programs in other languages put before the subject of an answer or a forwarded message.
+/// The reply and forward prefixes that clients use in languages other than English.
 const LEADERS: [&str; 9] = ["aw", "wg", "antw", "sv", "vs", "tr", "rv", "odp", "res"];
-/// Names in the markup with which programs begin what they quote.
+/// The names in HTML markup with which clients start quoted text.
 const HISTORY: [&str; 5] =
     ["gmail_quote", "divrplyfwdmsg", "appendonsend", "moz-cite-prefix", "yahoo_quoted"];
-/// Elements that begin a line.
+/// The HTML elements that start a new line.
 const BLOCKS: [&str; 10] = ["div", "p", "td", "th", "li", "h1", "h2", "h3", "h4", "hr"];
 
 pub(crate) fn of(message: &[u8]) -> Gist {
@@ -52,7 +52,8 @@ pub(crate) fn of(message: &[u8]) -> Gist {
     Gist { links: links(message, &structure), preview, has_attachment }
 }
 
-/// Parts without parts in them, but for signatures. The depth is bounded by [`Structure::MAX_DEPTH`].
+/// Collects the leaf parts, except signatures. The recursion depth is bounded by
+/// [`MessageStructure::MAX_DEPTH`].
 fn collect<'a>(part: &'a Part, leaves: &mut Vec<&'a Part>) {
     if part.kind == "multipart" {
         part.children.iter().for_each(|child| collect(child, leaves));
@@ -70,7 +71,7 @@ fn is_text(part: &Part) -> bool {
         && (part.header == 0 || part.file_name().is_none())
 }
 
-/// What stands behind each `cid:`, in lower case.
+/// Returns the content id of each `cid:` URL in lower case.
 fn content_ids(html: &str) -> Vec<String> {
     let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '>' | ')');
     let html = html.to_lowercase();
@@ -88,7 +89,7 @@ fn links(message: &[u8], structure: &Structure) -> Vec<i64> {
         ids.drain(2..ids.len() + 1 - REFERENCES);
     }
     let subject = fold(&decode_words(envelope.subject.as_deref().unwrap_or_default()));
-    // some programs fold long subjects in other places
+    // Spaces are ignored, because some clients fold long subjects at different positions.
     let subject = blake3::hash(base(&subject).replace(' ', "").as_bytes());
     let link = |id: &[u8]| {
         let hash = blake3::keyed_hash(subject.as_bytes(), id);
@@ -98,7 +99,7 @@ fn links(message: &[u8], structure: &Structure) -> Vec<i64> {
 }
 
 fn base(mut subject: &str) -> &str {
-    // a bound, as each round may read all of it
+    // The loop is bounded, because each iteration may scan the whole subject.
     for _ in 0..16 {
         subject = subject::base(subject).0;
         match subject.split_once(':') {
@@ -109,7 +110,7 @@ fn base(mut subject: &str) -> &str {
     subject
 }
 
-/// The text of HTML; lines that it quotes begin with `>`.
+/// Converts HTML to text, in which quoted lines begin with `>`.
 fn without_markup(html: &str) -> String {
     let html = html.get(..html.floor_char_boundary(LOOKED_AT)).unwrap_or_default();
     let mut pieces = html.split('<');
@@ -138,7 +139,7 @@ fn without_markup(html: &str) -> String {
     html_to_text(&kept)
 }
 
-/// What the sender wrote; where that is nothing, what was passed on.
+/// Returns the start of the sender's own text or, if there is none, of the quoted text.
 fn preview(text: &str) -> String {
     let text = text.get(..text.floor_char_boundary(LOOKED_AT)).unwrap_or_default();
     let is_quoted = |line: &str| line.starts_with('>');
@@ -161,7 +162,7 @@ fn preview(text: &str) -> String {
 }
 
 fn shortened<'a>(lines: impl Iterator<Item = &'a str>) -> String {
-    // newsletters fill the place of a preview with these
+    // Newsletters pad the preview area with these characters.
     let is_unseen =
         |c: char| matches!(c, '\u{ad}' | '\u{34f}' | '\u{200b}'..='\u{200f}' | '\u{feff}');
     let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c.is_control()));

@@ -1,5 +1,5 @@
-//! Parts of lists of emails. The beginning of a folder comes from its index. For anything else the whole list is made once, kept in
-//! memory, and follows the changes thread by thread.
+//! Runs email queries. A page near the start of a folder is read directly from the folder's index.
+//! For any other query, the whole result is computed once, cached, and updated thread by thread.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -15,20 +15,21 @@ use crate::{
     rows::{cached, email::EmailRow, signed, unsigned},
 };
 
-/// Memory for all lists, in bytes: an email needs 16.
+/// The memory for all cached results. Each email takes 16 bytes.
 const ROOM: usize = 48 << 20;
-/// Emails that are looked at for the beginning of a list.
+/// The maximum number of emails that are scanned for a page near the start of a folder.
 const NEAR: usize = if cfg!(test) { 8 } else { 2000 };
-/// With more changed threads a list is made anew.
+/// If more threads than this have changed, the result is recomputed.
 const FOLLOWED: usize = 200;
-/// With more bodies that have some words, looking at all emails is faster than looking each up.
+/// If more bodies than this match a full-text condition, scanning all emails is faster than looking
+/// up each body.
 const FEW: usize = 20_000;
 
 const NEWEST: &[Order] = &[Order { by: By::Received, ascending: false }];
 
 type Entry = (EmailId, ThreadId);
 
-/// Lists by the hash of what they are of. Cheap to clone.
+/// Query results, keyed by a hash of the query. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Lists(Shelf<[u8; 32], Option<List>>);
 
@@ -43,7 +44,7 @@ struct List {
     entries: Vec<Entry>,
 }
 
-/// A query at work.
+/// The state of one running query.
 struct Lister<'a> {
     view: &'a View<'a>,
     query: &'a EmailQuery,
@@ -51,7 +52,7 @@ struct Lister<'a> {
     found: &'a Found,
     judge: Judge<'a>,
     folders: BTreeSet<FolderId>,
-    /// All emails of these folders are in the list.
+    /// The filter only selects folders, so all emails in `folders` match.
     is_plain: bool,
 }
 
@@ -87,7 +88,7 @@ fn limit(query: &EmailQuery) -> usize {
     query.limit.min(EmailQuery::MAX) as usize
 }
 
-/// The part of a whole list.
+/// Returns the requested page of a complete result.
 fn cut(query: &EmailQuery, entries: &[Entry]) -> Result<Listed, Refusal> {
     let length = entries.len() as u64;
     let position = match query.start {
@@ -104,7 +105,8 @@ fn cut(query: &EmailQuery, entries: &[Entry]) -> Result<Listed, Refusal> {
 }
 
 impl Lister<'_> {
-    /// The one folder of a list by time, and the words that read its index in that order.
+    /// If the query covers one folder and is sorted by received time, returns the folder and the
+    /// ORDER BY clause that reads its index in that order.
     fn by_index(&self) -> Option<(FolderId, &'static str)> {
         let folder = self.folders.first().filter(|_| self.folders.len() == 1)?;
         let order = match self.sort {
@@ -115,7 +117,8 @@ impl Lister<'_> {
         Some((*folder, order))
     }
 
-    /// Hands out what the index of a folder has, as long as `each` wants more; whether that was all.
+    /// Passes the entries of a folder's index to `each` until it returns false, and returns whether
+    /// the end was reached.
     fn walk(
         view: &View<'_>,
         (folder, order): (FolderId, &str),
@@ -139,7 +142,7 @@ impl Lister<'_> {
         Ok(EmailRow::by_id(self.view.db, self.view.mailbox.row, id)?.ok_or(Refusal::NotFound)?)
     }
 
-    /// The part, if it is near the beginning of a folder.
+    /// Returns the page if it is near the start of a single folder.
     fn near(&mut self) -> Result<Option<Listed>, Stop> {
         let (view, query) = (self.view, self.query);
         let Some(index) = self.by_index().filter(|_| self.is_plain || !query.total) else {
@@ -218,7 +221,7 @@ impl Lister<'_> {
         Ok(keyed.into_iter().map(|(_, entry)| entry).collect())
     }
 
-    /// An email with its key, if it is in the list.
+    /// Returns an email with its sort key if it matches the query.
     fn keyed(&mut self, email: &EmailRow) -> Result<Option<(Vec<u8>, Entry)>, Stop> {
         if !self.view.shows(email) || !self.judge.takes(&self.query.filter, email)? {
             return Ok(None);
@@ -226,8 +229,8 @@ impl Lister<'_> {
         Ok(Some((self.judge.key(self.sort, email)?, (email.id, email.thread))))
     }
 
-    /// A list of an earlier state as it is now, if that is less work than making it anew. Whether and where an email is in it depends
-    /// on nothing but its thread.
+    /// Updates a cached result to the current state, if that is cheaper than recomputing it. An
+    /// email's membership and position depend only on its thread.
     fn follow(&mut self, List { state, mut entries }: List) -> Result<Option<Vec<Entry>>, Stop> {
         let view = self.view;
         if !view.remembers(state.into()) {
@@ -263,7 +266,8 @@ impl Lister<'_> {
         Ok(Some(entries))
     }
 
-    /// Where a key belongs. Keys are not kept: the few that halving needs are made again.
+    /// Returns the position at which a key belongs. Keys are not cached, so the few that the binary
+    /// search needs are recomputed.
     fn place(&mut self, entries: &[Entry], key: &[u8]) -> Result<usize, Stop> {
         let mut failed = None;
         let at = entries.partition_point(|(id, _)| {

@@ -1,4 +1,4 @@
-//! What a move or a backup reads of emails.
+//! Exports email data for mailbox moves and backups.
 
 use posthouse_cluster::Timestamp;
 use rusqlite::Connection;
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// A portion of the emails of a folder in order of (modseq, uid).
+/// Returns a chunk of a folder's emails, ordered by (modseq, UID).
 pub(crate) fn emails(
     db: &Connection,
     folder: &FolderRow,
@@ -38,7 +38,7 @@ pub(crate) fn emails(
     Ok(emails)
 }
 
-/// Where each folder ends in that order.
+/// Returns the (modseq, UID) position of the last email in each folder.
 pub(crate) fn last(
     db: &Connection,
     mailbox: &MailboxRow,
@@ -53,7 +53,8 @@ pub(crate) fn last(
     Ok(places)
 }
 
-/// Adds the emails of a folder to its digest: nothing if there are none, as for older programs.
+/// Adds the emails of a folder to its digest. A folder without emails adds nothing, which matches
+/// the digest of older releases.
 pub(crate) fn digest(
     db: &Connection,
     folder: &FolderRow,

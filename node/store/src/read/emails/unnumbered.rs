@@ -1,4 +1,5 @@
-//! Which items get their ids next: the newest ones of each folder, then older ones; INBOX first.
+//! Selects the items that are assigned email ids next: the newest of each folder before older ones,
+//! starting with INBOX.
 
 use std::ops::RangeInclusive;
 
@@ -12,18 +13,18 @@ use crate::{
     rows::{cached, email::NotedRow, signed},
 };
 
-/// Items of one command: others wait for no more than that.
+/// The maximum number of items per command, which bounds the delay for other requests.
 const ITEMS: usize = 250;
-/// Bytes of their messages; a larger one goes alone.
+/// The total message size at which a batch is closed.
 const BYTES: i64 = 32 << 20;
-/// Items with ids that are passed over for one command.
+/// The maximum number of items with ids that are skipped per command.
 const PASSED: usize = 20_000;
 
-/// A [`crate::Numbering`] whose messages are still to be read.
+/// An [`crate::IdAssignment`] whose messages have not been read yet.
 pub(crate) struct Unnumbered {
     pub folder: FolderId,
     pub span: (Uid, Uid),
-    /// Descending.
+    /// The items in descending UID order.
     pub items: Vec<(Uid, StoredBody)>,
 }
 
@@ -39,7 +40,8 @@ impl Room {
     }
 }
 
-/// The next portion, of older mail only if `old`; `None` if there is nothing to do.
+/// Returns the next batch, or `None` if there is nothing to do. Older mail is included only if
+/// `include_older` is set.
 pub(crate) fn unnumbered(view: &View<'_>, old: bool) -> Result<Option<Vec<Unnumbered>>, Stop> {
     let mut folders: Vec<_> = view.folders.iter().filter(|one| view.lacking(one) > 0).collect();
     folders.sort_by_key(|folder| folder.purpose != FolderUse::Inbox);

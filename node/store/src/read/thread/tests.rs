@@ -1,10 +1,11 @@
 use super::*;
 use crate::read::{fold::fold, references, subject};
 
-/// Id, references, subject; the place is the uid and the date.
+/// The Message-ID, references and subject of a message. Its position in the list determines its UID
+/// and date.
 type Letter<'a> = (&'a str, &'a str, &'a str);
 
-/// As IMAP writes them (RFC 5256 §4).
+/// Formats threads as in an IMAP THREAD response (RFC 5256 §4).
 fn written(threads: &[(Uid, u32)]) -> String {
     let mut text = String::new();
     for (at, (uid, depth)) in threads.iter().enumerate() {
@@ -109,7 +110,7 @@ fn by_subject_all_answer_the_first() {
     assert_eq!(thread(&letters, Threading::OrderedSubject), "(1(3)(4))(2)");
 }
 
-/// Whoever sends such mail should not keep a processor busy.
+/// A sender must not be able to consume excessive CPU time with crafted References headers.
 #[test]
 fn crafted_references_cost_no_more_than_others() {
     const COUNT: usize = 100_000;

@@ -1,4 +1,4 @@
-//! Whose mail is indexed next, and when nobody's is.
+//! The indexing queue, which decides when to index and which mailbox is next.
 
 use std::{
     collections::BTreeMap,
@@ -14,19 +14,19 @@ use crate::{
     words::Chore,
 };
 
-/// A mailbox is visited when it has so many more items,
+/// A mailbox is indexed when it has gained this many items.
 const MANY: u64 = 100;
-/// or so long after any change.
+/// A mailbox is indexed this long after any change, regardless of the number of items.
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
-/// With more changes in a second than these a node is busy.
+/// A node with a higher rate of changes than this is busy.
 const BUSY: u128 = 50;
 
-/// Tells whether a node is busy.
+/// Detects whether a node is busy.
 #[derive(Default)]
 pub(super) struct Calm(Option<(u64, Duration)>);
 
 impl Calm {
-    /// Whether there were few changes since it was last asked.
+    /// Returns whether there were few changes since the previous call.
     pub(super) fn is(&mut self, changes: u64, now: Duration) -> bool {
         self.0.replace((changes, now)).is_some_and(|(before, then)| {
             let allowed = 2 + BUSY * now.saturating_sub(then).as_millis() / 1000;
@@ -41,7 +41,7 @@ pub(super) struct State {
     items: u64,
 }
 
-/// The mailboxes that have items, without those that are on their way here or away.
+/// Returns the mailboxes that have items, excluding the hidden copies of mailbox moves.
 pub(super) fn mailboxes(db: &Connection) -> rusqlite::Result<BTreeMap<MailboxId, State>> {
     let sql = "SELECT uuid, modseq, used_items FROM mailboxes WHERE used_items > 0
                AND uuid NOT IN (SELECT id FROM arrivals UNION ALL SELECT id FROM departures)";
@@ -56,29 +56,30 @@ pub(super) fn mailboxes(db: &Connection) -> rusqlite::Result<BTreeMap<MailboxId,
 #[derive(Default)]
 struct Seen {
     now: State,
-    /// When its last visit began.
+    /// The version at the start of the last indexing job.
     visited: State,
-    /// Since when there is something to do.
+    /// The time since which the mailbox has had pending work.
     waits: Option<Duration>,
 }
 
 struct Visit {
     mailbox: MailboxId,
     chore: Chore,
-    /// Somebody waits for it.
+    /// A query is waiting for this mailbox.
     wanted: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Rota {
     seen: BTreeMap<MailboxId, Seen>,
-    /// The last one is being worked on; another one was interrupted for it.
+    /// A stack of jobs. The last is running, and any other was interrupted for it.
     visits: Vec<Visit>,
     last: Option<MailboxId>,
 }
 
 impl Rota {
-    /// Takes in how the mailboxes are now; whether one has gone.
+    /// Updates the queue with the current mailbox versions, and returns whether a mailbox has
+    /// disappeared.
     pub(super) fn update(&mut self, mailboxes: BTreeMap<MailboxId, State>, now: Duration) -> bool {
         let before = self.seen.len();
         self.seen.retain(|id, _| mailboxes.contains_key(id));
@@ -99,7 +100,7 @@ impl Rota {
         self.seen.keys().copied()
     }
 
-    /// What is to be done now. A mailbox that somebody has asked for comes first.
+    /// Returns the next task. A mailbox that a query has requested takes priority.
     pub(super) fn next(
         &mut self,
         now: Duration,
@@ -116,7 +117,7 @@ impl Rota {
         self.visits.last().map(|visit| (visit.mailbox, visit.chore))
     }
 
-    /// What came of that.
+    /// Records the task that follows the one just completed.
     pub(super) fn goes_on(&mut self, chore: Chore, now: Duration) {
         let Some(visit) = self.visits.last_mut() else { return };
         visit.chore = chore;
@@ -128,7 +129,7 @@ impl Rota {
         }
     }
 
-    /// One after the other, so that none is left out.
+    /// Returns the next due mailbox in round-robin order, so that none is starved.
     fn due(&self, now: Duration) -> Option<MailboxId> {
         let behind = self.seen.range((self.last.map_or(Unbounded, Excluded), Unbounded));
         let due = behind.chain(&self.seen).find(|(_, seen)| {

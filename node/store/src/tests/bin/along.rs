@@ -1,4 +1,4 @@
-//! Bin and trail go wherever their mailbox goes.
+//! Tests that recoverable items and the audit log follow their mailbox through moves and transfers.
 
 use std::sync::Arc;
 
@@ -12,12 +12,13 @@ use super::{
 };
 use crate::{Action, MoveEnd, ObjectChange};
 
-/// Somebody who adds, moves, deletes and gets back at random. Nothing is ever erased, so each message is there exactly once.
+/// A user who appends, moves, deletes and recovers messages at random. Nothing is ever purged, so
+/// each message must exist exactly once.
 struct User {
     random: StdRng,
     added: usize,
     calls: u128,
-    /// Lines that the trail must have about messages.
+    /// The numbers of deleted and of recovered messages that the audit log must record.
     deleted: usize,
     recovered: u64,
 }
@@ -128,7 +129,8 @@ async fn nothing_is_lost_or_doubled_while_a_mailbox_moves_and_stores_and_drivers
     }
 }
 
-/// A bin with a message, a folder, an event and a calendar.
+/// Deletes messages, a folder, an event and a calendar, so that each kind is among the recoverable
+/// items.
 fn furnish(bench: &mut Bench) {
     let (kept, gone) = (bench.calendar("kept", "Kept"), bench.calendar("gone", "Gone"));
     bench.done(put(kept, "a", "1", "event"));

@@ -1,9 +1,9 @@
-//! What leaves the bin for good, and what keeps it there.
+//! Tests when recoverable items are purged permanently, and what prevents a purge.
 
 use super::*;
 
 impl Bench {
-    /// How many commands it took.
+    /// Purges all expired items and returns the number of commands that this required.
     pub(super) fn expire(&mut self, keep: Keep) -> usize {
         let request = acted(keep, Request::ChangeBin { mailbox: ADA, change: BinChange::Expire });
         let commands = (1..).find(|_| self.request(request.clone()) == Response::More(false));
@@ -39,13 +39,13 @@ fn nothing_leaves_under_a_hold_and_by_hand_only_what_is_picked() {
     let mut bench = Bench::with_ada();
     let uids = bench.fill("INBOX", &letters(3));
     let request = bench.removal("INBOX", &uids);
-    // whatever the days
+    // A hold retains the items regardless of the retention period.
     bench.done(acted(HELD, request));
     bench.now.0 += 400 * DAY;
     bench.expire(HELD);
     let taken = bench.take(ADA, HELD, BinChange::Erase(Pick::default()));
     assert_eq!((taken.is_held, taken.items), (true, 0));
-    // whoever does not say what is kept erases nothing
+    // A request that carries no retention policy purges nothing.
     bench.done(Request::ChangeBin { mailbox: ADA, change: BinChange::Erase(Pick::default()) });
     let all = bench.bin();
     assert_eq!(all.len(), 3);
@@ -135,7 +135,7 @@ fn age_counts_from_when_an_item_or_its_folder_came() {
     assert_eq!(old(&mut bench, "Trash", Timestamp(second.0 - 1)), [1, 2]);
     assert_eq!(old(&mut bench, "Trash", second), [1, 2, 3]);
     assert!(old(&mut bench, "Trash/c/b", Timestamp(second.0 - 1)).is_empty());
-    // a clock that is far behind
+    // Simulate a clock that is far behind.
     bench.fill("Trash", &letters(1));
     bench.now = Timestamp(1);
     bench.done(note);

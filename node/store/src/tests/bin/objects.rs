@@ -1,4 +1,4 @@
-//! Events and contacts in the bin.
+//! Tests calendar events and contacts as recoverable items.
 
 use super::*;
 use crate::{Facts, ObjectChange, ObjectFolder, ObjectKind, Only, Property, Which};
@@ -38,7 +38,7 @@ impl Bench {
         all
     }
 
-    /// Name, UID and text of each.
+    /// Returns the name, UID and content of each event.
     pub(super) fn events_of(&mut self, mailbox: MailboxId, folder: FolderId) -> Vec<String> {
         let (which, after) = (Which::Span { from: 6, to: 7 }, String::new());
         let answer =
@@ -92,7 +92,8 @@ fn a_name_or_a_uid_that_was_taken_meanwhile_overwrites_nothing() {
     assert_eq!(there, ["a|9|new", "c|3|c", "d|4|d", "x|2|changed"]);
     assert_eq!(bench.recover(Pick::default(), Some("Other")).items, 2);
     assert_eq!(bench.events_of(ADA, other), ["b|2|b", "d|4|older"]);
-    // as when a program moves an event by storing it anew
+    // The event still exists in the other calendar, as when a client moves an event by storing a
+    // copy and deleting the original.
     bench.act(remove(folder, "d"));
     assert!(bench.bin().is_empty());
     bench.sweep_all();

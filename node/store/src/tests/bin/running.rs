@@ -1,4 +1,4 @@
-//! The bin of a store that runs.
+//! Tests recoverable items in a running store.
 
 use std::{
     sync::{
@@ -74,7 +74,7 @@ async fn from_its_level_on_no_caller_gets_past_the_bin_and_the_leader_empties_it
     let purpose = FolderUse::None;
     stores.request(Request::CreateFolder { mailbox, name: name.clone(), purpose }).await.unwrap();
     append(&name, PORTION + 1).await;
-    // as a Mac spells it
+    // This is the decomposed (NFD) spelling that macOS sends.
     let request = Request::RemoveFolder { mailbox, name: "Cafe\u{301}".into() };
     assert_eq!(stores.request(request).await.unwrap(), Response::Done);
     let change = BinChange::Recover { pick: from(&name), to: None };

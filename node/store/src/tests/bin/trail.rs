@@ -1,4 +1,4 @@
-//! Who moved or deleted.
+//! Tests the mailbox audit log, which records who moved or deleted items.
 
 use super::*;
 use crate::{Action, Trace, TrailQuestion};
@@ -40,7 +40,7 @@ fn each_move_and_deletion_is_found_by_what_people_know_of_the_message() {
         bench.now.0 += 1;
         bench.act(request);
     }
-    // what is refused has not happened
+    // A rejected request leaves no audit entry.
     bench.request(acted(MONTH, rename("Sent", "Trash")));
     bench.recover(from("Junk"), None);
     let way = |all: Vec<Trace>| -> Vec<_> {

@@ -1,4 +1,4 @@
-//! Threads, edits and what somebody may see.
+//! Tests threading, email edits and access restrictions.
 
 use super::*;
 use crate::{Sorted, Unedited, Way};

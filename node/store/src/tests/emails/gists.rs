@@ -1,4 +1,4 @@
-//! Previews and attachments.
+//! Tests message summaries: preview text and attachment detection.
 
 use rand::{Rng, SeedableRng, rngs::StdRng};
 

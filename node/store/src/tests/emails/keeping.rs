@@ -1,4 +1,5 @@
-//! What is numbered when, what is remembered for how long, and that nothing is left in the end.
+//! Tests the order in which email ids are assigned, the retention of changes and uploads, and the
+//! final cleanup.
 
 use super::*;
 use crate::{
@@ -51,7 +52,7 @@ fn new_mail_is_numbered_first_then_the_newest_of_the_old() {
     let [inbox, archive] = ["INBOX", "Archive"].map(|name| bench.folder(ADA, name).id);
     let portion = |bench: &mut Bench| {
         let request = bench.numbering().unwrap();
-        // two leaders in a row may both have asked for it
+        // Two successive leaders may both propose the same batch.
         bench.done(request.clone());
         bench.done(request);
         let all = bench.emails(&Among::All);
@@ -178,7 +179,7 @@ fn beyond_their_room_the_oldest_uploads_go() {
         let call = Call { id: RequestId(number.into()), at: bench.now, request };
         let mut command =
             crate::command::Command::decode(&prepare(call).ok().unwrap().command).unwrap();
-        // as large as that, without the bytes
+        // Declare a large size without allocating the bytes.
         command.bodies[0].size = (EmailChange::MAX_UPLOADED / 2) as u32;
         bench.apply(vec![command.encode().unwrap()]);
         command.bodies[0].hash

@@ -1,4 +1,4 @@
-//! Lists, compared with those that the plainest way makes.
+//! Compares email queries with a naive reference implementation.
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
@@ -51,7 +51,8 @@ fn order(sort: &[Order], one: &Email, other: &Email, all: &[Email]) -> Ordering 
         .then(way(sort.last().unwrap(), one.id.cmp(&other.id)))
 }
 
-/// The same lists each time, so that those in memory have to follow; other parts of them each time.
+/// Runs the same queries on every call, so that their cached results must be kept up to date, and
+/// requests different pages each time.
 pub(super) fn compare(bench: &mut Bench, among: &Among, all: &[Email], random: &mut StdRng) {
     let inbox = bench.folder(ADA, "INBOX").id;
     let (seen, word) = (Keyword::System(Flags::SEEN), Keyword::Word("wORD".into()));

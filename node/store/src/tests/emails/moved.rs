@@ -1,4 +1,4 @@
-//! Emails of a mailbox that goes to another store.
+//! Tests the emails of a mailbox that moves to another store.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Emails of a store that runs.
+//! Tests emails in a running store.
 
 use posthouse_cluster::{Node, NodeId, NodeOptions};
 

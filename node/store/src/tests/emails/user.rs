@@ -1,4 +1,5 @@
-//! Somebody who does anything to a mailbox, by items and by emails, and programs that follow it by its changes alone.
+//! A simulated user who changes a mailbox at random through both the item and the email interface,
+//! and clients that synchronise from the change log alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +8,11 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use super::*;
 use crate::NewEmail;
 
-/// What a program has.
+/// The cached state of a client.
 #[derive(Default)]
 struct Program {
     among: Among,
-    /// Up to where it knows emails, threads and folders.
+    /// The states up to which the client has synchronised emails, threads and folders.
     since: Option<(Cursor, Cursor, u64)>,
     emails: BTreeMap<EmailId, Email>,
     threads: BTreeSet<ThreadId>,
@@ -21,9 +22,9 @@ struct Program {
 pub(crate) struct User {
     random: StdRng,
     number: u32,
-    /// Which email an item must be.
+    /// The email id that each item must have.
     ids: BTreeMap<(FolderId, Uid), EmailId>,
-    /// All emails that ever were.
+    /// The thread of every email that has ever existed.
     threads: BTreeMap<EmailId, ThreadId>,
     programs: [Program; 2],
 }
@@ -113,7 +114,7 @@ impl User {
         })
     }
 
-    /// Does something, if the mailbox is here and may be changed.
+    /// Makes one random change, if the mailbox is in this store and is writable.
     pub(crate) fn step(&mut self, bench: &mut Bench) {
         let Some(before) = folders(bench) else { return };
         let Some(request) = self.request(bench, &before) else { return };
@@ -154,18 +155,20 @@ impl User {
         self.learn(bench);
     }
 
-    /// An email is the one that it has to be, or one that never was.
+    /// Checks that each email has either its expected id and thread or an id that was never seen
+    /// before, and records the new ids.
     fn learn(&mut self, bench: &Bench) {
         for email in bench.emails(&Among::All) {
             match self.ids.insert((email.folder, email.uid), email.id) {
                 Some(id) => assert_eq!((email.id, email.thread), (id, self.threads[&id])),
-                // it may have had \Deleted ever since it got its id
+                // The item may have been hidden by the `\Deleted` flag ever since its id was
+                // assigned.
                 None => assert_eq!(self.threads.insert(email.id, email.thread), None, "{email:?}"),
             }
         }
     }
 
-    /// Emails are what the items are, and the programs get to know that.
+    /// Checks that the emails match the items and that the clients converge on the same state.
     pub(crate) fn check(&mut self, bench: &mut Bench) {
         bench.number();
         self.learn(bench);
@@ -196,7 +199,8 @@ impl User {
     }
 }
 
-/// Created is what was not known, updated and destroyed is what was.
+/// Applies `changed` to `known`. Created ids must be new, and updated or destroyed ids must be
+/// known.
 fn follow<Id: Ord + Copy + std::fmt::Debug>(known: &mut BTreeSet<Id>, changed: &Changed<Id>) {
     assert!(changed.updated.iter().all(|id| known.contains(id)), "{changed:?}");
     assert!(changed.created.iter().all(|id| known.insert(*id)), "{changed:?}");

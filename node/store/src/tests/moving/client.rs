@@ -1,5 +1,6 @@
-//! A client that changes its mailbox all the time, wherever it is, beside one whose mailbox never moves: both
-//! must get the same answers and see the same in the end.
+//! A client that continuously changes its mailbox in whichever store holds it, and applies the same
+//! changes to a reference mailbox that never moves. Both mailboxes must return the same responses
+//! and end in the same state.
 
 use std::collections::BTreeMap;
 
@@ -11,20 +12,20 @@ use super::{
 };
 use crate::{DeliveryId, FlagChange, FolderUse, Refusal};
 
-/// The same mailbox in a store of its own, and what is under way.
+/// The state of the client, including the reference mailbox in a separate store.
 pub(crate) struct Client {
     random: StdRng,
     still: Bench,
     mailbox: MailboxId,
     number: u128,
-    /// Sent, and refused for the moment.
+    /// A change that was rejected temporarily and will be retried.
     pending: Option<(Call, Call)>,
-    /// Changes that were answered, with the answer: now and then one of them comes again.
+    /// The completed changes with their responses. The client occasionally replays one of them.
     answered: Vec<(Call, Response)>,
-    /// Deliveries that took effect; they come again under other requests.
+    /// The deliveries so far. The client repeats them under new request ids.
     delivered: Vec<(DeliveryId, String)>,
     names: BTreeMap<FolderId, String>,
-    /// Changes that may be begun.
+    /// The number of changes that the client may still start.
     pub left: usize,
 }
 
@@ -32,7 +33,8 @@ impl Client {
     pub(crate) fn new(world: &World, seed: u64, mailbox: MailboxId) -> Self {
         let mut still = Bench::new();
         let quota = Quota { bytes: Some(50 << 20), items: None };
-        // as in the world, so that ids of folders begin alike
+        // The mailboxes are created in the same order as in the test cluster, so that the initial
+        // folder ids match.
         still.done(Request::CreateMailbox { mailbox: ADA, quota });
         still.done(Request::CreateMailbox { mailbox: BOB, quota });
         let mut client = Self {
@@ -54,7 +56,7 @@ impl Client {
         client
     }
 
-    /// One change, or another try of the last one.
+    /// Makes one change, or retries the pending one.
     pub(crate) fn step(&mut self, inner: &mut Inner) {
         let pending = self.pending.take().or_else(|| self.invent(inner));
         let Some((call, still)) = pending else { return };
@@ -75,13 +77,14 @@ impl Client {
     fn send(&self, inner: &mut Inner, call: Call) -> Response {
         let store = inner.place[&self.mailbox];
         match inner.bench(store).call(call.clone()) {
-            // the directory lags
+            // The directory is out of date, so follow the redirect.
             Response::Refused(Refusal::Moved { to, .. }) => inner.bench(to.0).call(call),
             answer => answer,
         }
     }
 
-    /// A lost answer is asked for again: the same, and nothing happens.
+    /// Occasionally replays a recent request as if its response had been lost. The response must be
+    /// the same, and nothing may change.
     fn repeat(&mut self, inner: &mut Inner) {
         if self.answered.is_empty() || self.random.random_range(0..4) > 0 {
             return;
@@ -95,7 +98,7 @@ impl Client {
         }
     }
 
-    /// Names of folders by id, in both worlds.
+    /// Records the folder names by id, for both the moving mailbox and the reference.
     fn learn(&mut self, inner: &mut Inner) {
         let request = Request::Folders { mailbox: self.mailbox };
         let call = |id| Call { id: RequestId(id), at: Timestamp(1), request: request.clone() };
@@ -106,7 +109,8 @@ impl Client {
         }
     }
 
-    /// An answer without what differs: a folder made after a move has another number.
+    /// Clears the folder id in a response, because a folder that is created after a move gets a
+    /// different id from that in the reference.
     fn plain(&self, answer: &Response) -> Response {
         match answer.clone() {
             Response::Folder(mut folder) => {
@@ -120,7 +124,8 @@ impl Client {
         }
     }
 
-    /// A change for both worlds; `None` while folders cannot be read or nothing is left.
+    /// Generates a change for both the moving mailbox and the reference. Returns `None` if the
+    /// folders cannot be listed or no changes remain.
     fn invent(&mut self, inner: &mut Inner) -> Option<(Call, Call)> {
         self.left = self.left.checked_sub(1)?;
         let mailbox = self.mailbox;
@@ -195,7 +200,8 @@ impl Client {
         Some((Call { id, at, request: request(&here) }, Call { id, at, request: request(&still) }))
     }
 
-    /// A message, seldom one that goes to the body log, now and then one that was there before.
+    /// Generates a message. Some messages are large enough for the body log, and some repeat an
+    /// earlier one.
     fn text(&mut self) -> String {
         let number = match self.random.random_range(0..5) {
             0 => u128::from(self.random.random_range(0..10_u32)),
@@ -205,7 +211,8 @@ impl Client {
         format!("Subject: {number}\r\n\r\n{}", "x".repeat(length))
     }
 
-    /// Ends what is pending, and compares everything that can be seen of the mailbox.
+    /// Completes the pending change and compares all observable state of the mailbox with the
+    /// reference.
     pub(crate) fn compare(&mut self, world: &World) {
         self.left = 0;
         world.with(|inner| self.step(inner));
@@ -215,7 +222,7 @@ impl Client {
             let place = inner.place[&mailbox];
             let seen = everything(inner.bench(place), mailbox);
             assert_eq!(seen, everything(&mut self.still, mailbox));
-            // deliveries that come again under other requests do not take effect again
+            // A delivery that is repeated under a new request id must have no effect.
             for (number, (delivery, text)) in self.delivered.iter().enumerate() {
                 let request = Request::DeliverOnce {
                     delivery: *delivery,
@@ -233,7 +240,8 @@ impl Client {
     }
 }
 
-/// Folders, items, changes since some modseqs, bodies, use and limits, without numbers of folders.
+/// Returns the folders, items, changes since several modseqs, usage and quota of a mailbox, without
+/// folder ids. Also checks that every body is readable.
 fn everything(bench: &mut Bench, mailbox: MailboxId) -> Vec<String> {
     let mut seen = Vec::new();
     let Response::Folders(folders) = bench.request(Request::Folders { mailbox }) else { panic!() };

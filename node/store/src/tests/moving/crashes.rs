@@ -1,4 +1,5 @@
-//! Every question of a driver gets lost once, on the way there or back; every step is cancelled once.
+//! Drops each request of the move driver, or its response, in turn, and cancels the move at each
+//! step.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use parking_lot::Mutex;
 use super::{model::busy, *};
 use crate::MoveEnd;
 
-/// A small world with a client; the number of changes that it makes while the mailbox moves.
+/// Creates two stores and a client that makes `changes` changes during the move.
 fn prepared(seed: u64, changes: usize) -> (World, Arc<Mutex<Client>>) {
     let world = World::new(2);
     let client = Arc::new(Mutex::new(Client::new(&world, seed, ADA)));
@@ -19,7 +20,7 @@ pub(super) fn is_read(name: &str) -> bool {
     ["export", "read", "digests"].contains(&name)
 }
 
-/// What a move asks when nothing goes wrong.
+/// Returns the names of the requests that a move sends when no fault occurs.
 pub(super) async fn questions(seed: u64, changes: usize) -> Vec<&'static str> {
     let (world, _) = prepared(seed, changes);
     let wish = world.wish(1, ADA, 2);
@@ -35,7 +36,7 @@ async fn a_driver_that_dies_at_any_question_is_followed_by_one_that_goes_on() {
         assert!(names.contains(&kind), "{kind} is not tried: {names:?}");
     }
     for (number, name) in names.iter().enumerate() {
-        // of questions that change nothing, a sample
+        // Only a sample of the read-only requests is tested.
         let faults = match is_read(name) {
             true if number % 4 == 0 => vec![Fault::Before(number + 1)],
             true => vec![],
@@ -61,7 +62,7 @@ async fn a_move_that_is_cancelled_at_any_question_leaves_the_mailbox_where_it_be
     let names = questions(2, 15).await;
     let switched = names.iter().position(|name| *name == "mark moved").unwrap() + 1;
     for number in 1..=names.len() {
-        // of questions that change nothing, a sample
+        // Only a sample of the read-only requests is tested.
         if is_read(names[number - 1]) && number % 3 > 0 {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Drivers that come late, two at a time, and questions that arrive again.
+//! Tests stale move drivers, concurrent drivers and replayed requests.
 
 use std::sync::Arc;
 
@@ -20,7 +20,8 @@ async fn two_drivers_of_one_move_do_not_harm_each_other() {
         let wish = world.wish(1, ADA, 2);
         let changing = client.clone();
         client.lock().left = 60;
-        // a second driver runs to its end, or to its first lost question, in the middle of the first one
+        // An import step that appears to come from another driver arrives in the middle of the
+        // move, while a second driver runs concurrently.
         let (other, mut asked) = (world.clone(), 0);
         world.meanwhile(move |inner| {
             asked += 1;
@@ -71,7 +72,8 @@ async fn every_step_that_was_done_may_arrive_again_at_any_later_time() {
     world.nothing_meanwhile();
     let steps = heard.lock().clone();
     assert!(steps.len() > 10);
-    // with request ids of their own: the memory of requests is not what protects
+    // The steps are replayed under new request ids, so that the response cache cannot deduplicate
+    // them.
     for (store, step) in steps.iter().chain(steps.iter().rev()) {
         world.with(|inner| moving(inner.bench(store.0), step.clone()));
     }
@@ -79,7 +81,7 @@ async fn every_step_that_was_done_may_arrive_again_at_any_later_time() {
     world.check();
 }
 
-/// Remembers the steps.
+/// Records every move step and replays an earlier step after each one.
 struct Eavesdropper {
     world: World,
     heard: Arc<Mutex<Vec<(GroupId, MoveStep)>>>,
@@ -94,7 +96,7 @@ impl Places for Eavesdropper {
         if let Request::Moving(step) = &call.request {
             let mut heard = self.heard.lock();
             heard.push((store, step.clone()));
-            // what arrives twice in a row
+            // Pick a recorded step to replay immediately after this one.
             let again = heard[heard.len() / 2].clone();
             drop(heard);
             let answer = self.world.call(store, call);
@@ -202,7 +204,7 @@ async fn a_copy_that_differs_is_never_switched_to() {
         let wish = world.wish(1, ADA, 2);
         let mut done = false;
         world.meanwhile(move |inner| {
-            // everything has been carried over and nothing compared
+            // At this point, all data has been copied but not yet verified.
             if !done && inner.names.last() == Some(&"import mailbox") {
                 done = true;
                 let path = inner.bench(2).machine.path();

@@ -1,4 +1,5 @@
-//! A store is lost for good before each question of a driver: the mailbox goes on with what the other one has.
+//! Loses a store permanently before each request of the move driver. The mailbox must continue with
+//! the data that the other store has.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,7 +12,7 @@ use super::{
 };
 use crate::{BodyHash, FolderState, FolderUse, MoveEnd, MoveStep, Portion, Wish};
 
-/// Folders by name, and bodies by uid.
+/// The folders by name, each with its body hashes by UID.
 type Seen = BTreeMap<String, (Folder, BTreeMap<Uid, BodyHash>)>;
 
 fn seen(inner: &mut Inner, store: u64) -> Seen {
@@ -26,7 +27,8 @@ fn seen(inner: &mut Inner, store: u64) -> Seen {
     folders.into_iter().map(contents).collect()
 }
 
-/// Loses a store before a question; what the mailbox was then, and is in the end.
+/// Runs a move and loses `store` before request `number`. Returns the state of the mailbox at that
+/// moment and at the end.
 async fn lose(store: u64, number: usize) -> (World, Seen, Seen) {
     let world = World::new(3);
     let client = Arc::new(Mutex::new(Client::new(&world, 1, ADA)));
@@ -38,7 +40,7 @@ async fn lose(store: u64, number: usize) -> (World, Seen, Seen) {
         if (number.saturating_sub(3)..=number).contains(&asked) {
             let place = inner.place[&ADA];
             let seen = seen(inner, place);
-            // for the time of a command nobody answers for it
+            // For the duration of one command, no store serves the mailbox.
             if !seen.is_empty() {
                 *noted.lock() = seen;
             }
@@ -64,7 +66,8 @@ async fn lose(store: u64, number: usize) -> (World, Seen, Seen) {
     (world, before, after)
 }
 
-/// A program that remembers items by folder, UIDVALIDITY and uid never takes one for another.
+/// Checks that a client that caches items by folder, UIDVALIDITY and UID cannot mistake one message
+/// for another.
 fn nothing_is_mistaken(before: &Seen, after: &Seen, what: &str) {
     for (name, (folder, items)) in after {
         let Some((known, known_items)) = before.get(name) else { continue };
@@ -88,7 +91,7 @@ async fn a_store_that_is_lost_at_any_question_leaves_one_mailbox_with_what_there
     let frozen = at("freeze");
     let (switched, parted, activated) = (at("mark moved"), at("part"), at("activate"));
     for number in 1..=names.len() {
-        // of questions that change nothing, a sample
+        // Only a sample of the read-only requests is tested.
         if is_read(names[number - 1]) && number % 9 > 0 {
             continue;
         }
@@ -99,22 +102,22 @@ async fn a_store_that_is_lost_at_any_question_leaves_one_mailbox_with_what_there
             assert!(after.contains_key("INBOX"), "{what}");
             let (had, has) = (messages(&before), messages(&after));
             let whole = match store {
-                // the source: from the moment at which the directory names the target
+                // Losing the source loses no mail once the directory points to the target.
                 1 => number > switched,
-                // the target: until somebody can change the mailbox there
+                // Losing the target loses no mail until the mailbox becomes writable in the target.
                 _ => number <= activated,
             };
             assert!(!whole || had == has, "{what}: {} of {}", has.len(), had.len());
             assert!(store == 2 || number <= frozen || !has.is_empty(), "{what}");
             let told = world.with(|inner| std::mem::take(&mut inner.told));
             match told.as_slice() {
-                // not even a program that remembers uids can tell
+                // Without a notification, even a client that caches UIDs must see no difference.
                 [] => assert_eq!(before, after, "{what}"),
                 [_] => assert!(!whole || (store == 2 && number >= parted), "{what}: {told:?}"),
                 _ => panic!("{what}: {told:?}"),
             }
             world.check();
-            // nothing is left that would be in the way
+            // No leftover state may block another move.
             let again = world.wish(2, ADA, 3);
             assert_eq!(world.drive_to_the_end(again).await, MoveEnd::Moved, "{what}");
             world.check();
@@ -147,7 +150,8 @@ fn what_arrived_in_a_first_round_goes_on_with_higher_modseqs() {
     assert!(bench.folder(ADA, "INBOX").highest_modseq > highest);
 }
 
-/// Ada's mailbox has gone from store 1 to 2 and 3; of the first move something is left in store 1 if `rest` says so.
+/// Moves Ada's mailbox from store 1 to store 2 and then to store 3. If `keep_old_copy` is set, the
+/// first move stops before it erases the copy in store 1.
 async fn moved_twice(rest: bool) -> (World, Wish) {
     let world = World::new(4);
     world.with(|inner| inner.bench(1).append(ADA, "INBOX", &["Subject: 1\r\n\r\n"]));
@@ -200,7 +204,8 @@ async fn an_old_copy_goes_when_the_mailbox_has_moved_on_or_the_move_is_cancelled
         world.with(|inner| {
             inner.lose(2);
             if !moved_on {
-                // under an older level it has begun anew after store 3 was lost
+                // At an older cluster level, the mailbox was recreated empty after store 3 was
+                // lost.
                 inner.lose(3);
                 inner.place.insert(ADA, 4);
             }
@@ -249,7 +254,7 @@ async fn a_copy_that_was_being_removed_gives_way_to_a_mailbox_that_has_begun_ane
     world.with(|inner| {
         inner.away.clear();
         inner.lose(1);
-        // as a program does that knows only older levels
+        // A release that supports only older levels recreates the mailbox in this way.
         inner.bench(2).done(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() });
     });
     assert_eq!(world.drive(wish).await, Ok(MoveEnd::Stayed));

@@ -1,4 +1,5 @@
-//! Moves while a client works, compared with a mailbox that never moves.
+//! Moves a mailbox while a client changes it, and compares it with a reference mailbox that never
+//! moves.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use parking_lot::Mutex;
 use super::*;
 use crate::MoveEnd;
 
-/// Lets the client do something before each question of the driver.
+/// Lets the client make one change before each request of the driver, up to `changes` in total.
 pub(super) fn busy(world: &World, client: &Arc<Mutex<Client>>, changes: usize) {
     let client = client.clone();
     client.lock().left = changes;

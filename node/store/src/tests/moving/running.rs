@@ -1,4 +1,5 @@
-//! The runner: finds moves by itself, a few at a time, and does not forget one that was left half done.
+//! Tests the move runner, which discovers moves, limits their concurrency and finishes interrupted
+//! ones.
 
 use std::{sync::Arc, time::Duration};
 
@@ -30,7 +31,7 @@ async fn moves_that_were_asked_for_are_carried_out_and_cancelled_ones_are_tidied
     let world = World::new(3);
     let (ada, bob) = (world.wish(1, ADA, 2), world.wish(2, BOB, 3));
     world.with(|inner| inner.mark(bob.id, &Mark::Ending));
-    // the leader of another store has nothing to do
+    // The leader of the other store has nothing to do.
     let idle = runner(&world, 2);
     let busy = runner(&world, 1);
     until("both are over", || {
@@ -56,7 +57,7 @@ async fn a_mailbox_that_was_left_frozen_by_a_move_that_is_over_is_used_again() {
         for step in [MoveStep::Leave { mailbox, id, to }, freeze] {
             inner.bench(1).done(Request::Moving(step));
         }
-        // closed by somebody else: the directory lists it no more
+        // Another party ends the move, so the directory does not list it as open.
         inner.mark(id, &Mark::Failed("the account was removed".into()));
     });
     let runner = runner(&world, 1);
@@ -69,7 +70,7 @@ async fn a_mailbox_that_was_left_frozen_by_a_move_that_is_over_is_used_again() {
     runner.stop();
 }
 
-/// Stores that say what they know, and never end a step.
+/// Stores that respond to reads but never complete a move step.
 struct Slow(World);
 
 impl Places for Slow {
@@ -99,7 +100,7 @@ async fn of_the_many_moves_that_a_lost_store_leaves_some_are_ended_at_a_time() {
     runner.stop();
 }
 
-/// The clock of the runtime, which a test may stop.
+/// A clock that follows the Tokio runtime, so that a test can pause it.
 struct Paused(tokio::time::Instant);
 
 impl Clock for Paused {
@@ -126,7 +127,7 @@ async fn a_move_that_waits_for_a_store_ends_as_soon_as_that_is_given_up() {
     let (places, options) = (Arc::new(world.clone()), RunnerOptions::default());
     let led = Arc::new(|| vec![GroupId(1)]);
     let runner = MoveRunner::start(env, places.clone(), places, led, options);
-    // it tries once a minute by now
+    // After this wait, the runner has backed off to one retry per minute.
     tokio::time::sleep(Duration::from_secs(400)).await;
     world.with(|inner| inner.lose(2));
     tokio::time::sleep(Duration::from_secs(3)).await;

@@ -1,5 +1,5 @@
-//! An administrator lets a replica of a store, or of the directory, go on that lacks the last steps of a move: nothing is lost, and
-//! the move ends.
+//! Tests the case in which an administrator recovers a store, or the directory, from a replica that
+//! lacks the last steps of a move. No data may be lost, and the move must finish.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{MoveEnd, Standing};
 async fn a_store_that_goes_on_without_the_last_steps_of_a_move_loses_no_mailbox() {
     let names = questions(3, 0).await;
     for (number, steps) in (1..=names.len()).flat_map(|number| [(number, 1), (number, 4)]) {
-        // of questions that change nothing, a sample
+        // Only a sample of the read-only requests is tested.
         if is_read(names[number - 1]) && number % 9 > 0 {
             continue;
         }
@@ -38,7 +38,7 @@ async fn a_store_that_goes_on_without_the_last_steps_of_a_move_loses_no_mailbox(
             let wish = world.wish(1, ADA, 2);
             assert_eq!(world.drive_to_the_end(wish).await, MoveEnd::Moved, "{what}");
             world.nothing_meanwhile();
-            // the leader of the new store looks after what has not come to its end there
+            // The leader of the target store resumes a move that is unfinished in that store.
             assert_eq!(world.drive_to_the_end(wish).await, MoveEnd::Moved, "{what}");
             let place = world.with(|inner| inner.bench(2).rows("mailboxes"));
             assert_eq!(place, 1, "{what}");
@@ -65,7 +65,8 @@ async fn a_directory_that_has_forgotten_the_new_store_is_reminded_of_it() {
                 inner.place.insert(ADA, 1);
             }
         });
-        // the present driver knows; the next one has only the directory
+        // The current driver knows how far the move got, but the next driver has only the directory
+        // to go by.
         let _ = world.drive(wish).await;
         world.nothing_meanwhile();
         assert_eq!(world.drive_to_the_end(wish).await, MoveEnd::Moved, "{what}");
@@ -76,7 +77,7 @@ async fn a_directory_that_has_forgotten_the_new_store_is_reminded_of_it() {
 
 #[tokio::test]
 async fn a_store_that_was_away_for_long_does_not_bring_an_old_mailbox_back() {
-    // the user may have been removed since
+    // The user may have been removed in the meantime.
     for is_removed in [false, true] {
         let world = World::new(3);
         let client = Arc::new(Mutex::new(Client::new(&world, 3, ADA)));
@@ -85,7 +86,7 @@ async fn a_store_that_was_away_for_long_does_not_bring_an_old_mailbox_back() {
         let second = world.wish(2, ADA, 3);
         assert_eq!(world.drive_to_the_end(second).await, MoveEnd::Moved);
         world.with(|inner| {
-            // what a store does with moves after 30 days
+            // A store deletes its record of a move after 30 days.
             let path = inner.bench(2).machine.path();
             let forget = "DELETE FROM arrivals";
             assert_eq!(rusqlite::Connection::open(path).unwrap().execute(forget, []), Ok(1));
@@ -113,7 +114,8 @@ async fn a_new_store_that_goes_back_takes_what_the_old_one_has_not_erased_and_ke
     world.meanwhile(move |inner| {
         let erased = inner.names.iter().filter(|name| **name == "erase").count();
         match inner.names.last() {
-            // the last round has yet to bring these, and not even the first one has said how far it is
+            // These messages are left for the final round, and the target has not yet recorded even
+            // the progress of the first round.
             Some(&"mark switching") if !is_last => {
                 is_last = true;
                 inner.bench(1).append(ADA, "INBOX", &["Subject: 1\r\n\r\n"; 3]);

@@ -1,4 +1,4 @@
-//! Large folders, large bodies, many changes at once.
+//! Tests moves with large folders, large bodies and many simultaneous changes.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use parking_lot::Mutex;
 use super::*;
 use crate::{FlagChange, MoveEnd};
 
-/// Of a large body: four of them are more than one portion.
+/// The size of a large body. Four such bodies exceed one chunk of a move.
 const SIZE: usize = 5 << 18;
 
-/// A thousand messages, and copies of them until there are so many thousand.
+/// Appends 1,000 messages and copies them until `thousands` times as many have been added.
 fn fill(bench: &mut Bench, folder: &str, thousands: u32) {
     let messages =
         (0..1000).map(|number| new_item(format!("Subject: {number}\r\n\r\n").as_bytes(), 8, &[]));
@@ -33,7 +33,8 @@ async fn a_folder_of_twenty_thousand_items_loses_tombstones_while_it_is_copied()
     let count = asked.clone();
     world.meanwhile(move |inner| {
         *count.lock() += 1;
-        // every other item goes, while the copy is in the middle: more than a folder remembers
+        // Expunge every second item in the middle of the copy. This creates more tombstones than a
+        // folder retains.
         if *count.lock() == 60 {
             let inbox = inner.bench(1).folder(ADA, "INBOX").id;
             for part in 0..2 {
@@ -73,7 +74,7 @@ async fn large_bodies_and_one_body_in_many_items_arrive_whole_and_once() {
         inner.bench(1).done(Request::CreateMailbox { mailbox: ADA, quota });
         for number in 0..4_u8 {
             let mut body = vec![b'a' + number; SIZE];
-            // lines of usual length
+            // Break the body into lines of normal length.
             body.iter_mut().skip(70).step_by(72).for_each(|byte| *byte = b'\n');
             let messages = vec![new_item(&body, 0, &[])];
             inner.bench(1).done(Request::Append { mailbox: ADA, folder: "Sent".into(), messages });
@@ -83,7 +84,7 @@ async fn large_bodies_and_one_body_in_many_items_arrive_whole_and_once() {
             let (uids, to) = (UidSet(vec![(1, 4)]), "Archive".into());
             inner.bench(1).done(Request::Copy { mailbox: ADA, folder: sent, uids, to });
         }
-        // quota says no, a move does not ask it
+        // The mailbox is now over quota, which must not prevent the move.
         let quota = Quota { bytes: Some(1), items: Some(1) };
         inner.bench(1).done(Request::CreateMailbox { mailbox: ADA, quota });
     });

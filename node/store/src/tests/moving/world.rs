@@ -1,5 +1,5 @@
-//! Two or more stores and a directory in one place; everything that is asked of them counts, and can fail
-//! before or after it took effect.
+//! An in-process mock of a directory and two or more stores. Every request is counted and can be
+//! made to fail before or after it takes effect.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,41 +15,41 @@ use crate::{
     Standing, StoreError, Wish, machine,
 };
 
-/// A question that gets no answer.
+/// An injected fault that leaves a request without a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// It does not arrive.
+    /// The request with this number is lost before it takes effect.
     Before(usize),
-    /// Its answer does not arrive.
+    /// The request with this number takes effect, but its response is lost.
     After(usize),
-    /// None of this name arrives.
+    /// Every request with this name is lost.
     Each(&'static str),
 }
 
-/// Called before each question, as what happens meanwhile.
+/// A hook that runs before each request to simulate concurrent activity.
 pub(crate) type Meanwhile = Box<dyn FnMut(&mut Inner) + Send>;
 
-/// What is the case.
+/// The state of the stores and of the mock directory.
 pub(crate) struct Inner {
     pub benches: BTreeMap<u64, Bench>,
-    /// Where the directory says that mailboxes are.
+    /// The store of each mailbox according to the directory.
     pub place: BTreeMap<MailboxId, u64>,
     pub moves: BTreeMap<MoveId, (Wish, Standing, bool)>,
-    /// Questions so far.
+    /// The number of requests so far.
     pub asked: usize,
     pub fault: Option<Fault>,
-    /// Names of the questions, for tables of steps.
+    /// The names of the requests so far, in order.
     pub names: Vec<&'static str>,
     pub failed: Vec<String>,
-    /// Stores that are lost for good.
+    /// The stores that are permanently lost.
     pub lost: BTreeSet<u64>,
-    /// Stores that cannot be reached.
+    /// The stores that are temporarily unreachable.
     pub away: BTreeSet<u64>,
-    /// What administrators were told.
+    /// The notifications that were sent to administrators.
     pub told: Vec<String>,
 }
 
-/// Cheap to clone.
+/// A handle to the shared state. It is cheap to clone.
 #[derive(Clone)]
 pub(crate) struct World {
     pub inner: Arc<Mutex<Inner>>,
@@ -57,7 +57,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// With Ada's mailbox in store 1, and stores 1 to `stores`.
+    /// Creates stores 1 to `stores`, with Ada's and Bob's mailboxes in store 1.
     pub(crate) fn new(stores: u64) -> Self {
         let benches = (1..=stores).map(|id| (id, Bench::of_store(id))).collect();
         let inner = Inner {
@@ -93,7 +93,7 @@ impl World {
         *self.meanwhile.lock() = None;
     }
 
-    /// Asks for a move.
+    /// Records a request to move `mailbox` to store `to`.
     pub(crate) fn wish(&self, id: u128, mailbox: MailboxId, to: u64) -> Wish {
         self.with(|inner| {
             let from = GroupId(inner.place[&mailbox]);
@@ -109,19 +109,19 @@ impl World {
         Driver::new(Environment::real(), world.clone(), world, wish, Pace::default(), mine)
     }
 
-    /// A driver runs until it stops.
+    /// Runs one driver until it finishes or fails.
     pub(crate) async fn drive(&self, wish: Wish) -> Result<MoveEnd, MoveError> {
         self.driver(wish).drive().await
     }
 
-    /// A driver runs until it asks this, which does not arrive.
+    /// Runs one driver until it sends the request called `name`, and drops that request.
     pub(crate) async fn drive_until(&self, wish: Wish, name: &'static str) {
         self.with(|inner| inner.fault = Some(Fault::Each(name)));
         assert!(self.drive(wish).await.is_err(), "{name}");
         self.with(|inner| inner.fault = None);
     }
 
-    /// Drivers run, one after the other, until the move is over.
+    /// Runs one driver after another until the move has ended.
     pub(crate) async fn drive_to_the_end(&self, wish: Wish) -> MoveEnd {
         let mut why = Vec::new();
         for _ in 0..20 {
@@ -133,7 +133,8 @@ impl World {
         panic!("the move does not end: {why:?}");
     }
 
-    /// What the mailbox keeper of a node does: every user has a mailbox where the directory says. Says whether that is so.
+    /// Ensures that the mailbox exists in the store that the directory names, as the mailbox
+    /// provisioner of a node does. Returns whether it succeeded.
     pub(crate) async fn keep(&self, mailbox: MailboxId) -> bool {
         let (place, quota) = self.with(|inner| (inner.place[&mailbox], Quota::default()));
         let ask = |request| self.with(|inner| inner.bench(place).request(request));
@@ -146,7 +147,7 @@ impl World {
         ask(Request::BeginMailbox { mailbox, quota }) == Response::Done
     }
 
-    /// Everything that must be true of stores that no move is under way in.
+    /// Checks the invariants that hold when no move is in progress.
     pub(crate) fn check(&self) {
         self.with(|inner| {
             let there = || inner.benches.iter().filter(|(id, _)| !inner.lost.contains(id));
@@ -169,7 +170,7 @@ impl World {
         });
     }
 
-    /// Something happens, then the question may get lost.
+    /// Runs the hook, and then runs `action` subject to the injected faults.
     fn enter<T>(
         &self,
         name: &'static str,
@@ -210,7 +211,8 @@ impl Inner {
         self.benches.get_mut(&store).unwrap()
     }
 
-    /// An administrator gives up a store, and the directory names others for its mailboxes.
+    /// Simulates an administrator who declares a store lost. The directory assigns its mailboxes to
+    /// other stores.
     pub(crate) fn lose(&mut self, store: u64) {
         self.lost.insert(store);
         for (mailbox, place) in &mut self.place {
@@ -229,7 +231,7 @@ impl Inner {
         }
     }
 
-    /// What the directory says after a mark.
+    /// Applies a mark to a move as the directory does, and returns the resulting status.
     pub(crate) fn mark(&mut self, id: MoveId, mark: &Mark) -> Standing {
         let Some((wish, standing, switching)) = self.moves.get_mut(&id) else {
             return Standing::Unknown;

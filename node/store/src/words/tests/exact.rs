@@ -1,11 +1,11 @@
-//! The index against reading the messages.
+//! Compares the results of the full-text index with those of scanning the messages.
 
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
 use crate::{Query, Response, read::fold::fold};
 
-/// Few, so that they meet in all ways.
+/// The set is small so that random texts combine the fragments in every way.
 #[rustfmt::skip]
 const BITS: [&str; 44] = [
     "a", "b", "ab", "Ko", "ln", "ö", "o\u{308}", "o", "\u{301}", "é", "e", "ß", "ss", "ø", "æ", "ﬁ", "İ", "Σ", "ς", "7", "½",
@@ -33,7 +33,8 @@ pub(super) fn message(random: &mut StdRng) -> String {
     }
 }
 
-/// Made up, or cut from a message at any place.
+/// Returns a search string that is either generated or cut from one of the messages at a random
+/// position.
 pub(super) fn piece(random: &mut StdRng, messages: &[String]) -> String {
     if random.random_bool(0.5) {
         return text(random, 3);

@@ -1,4 +1,4 @@
-//! What becomes of the files.
+//! Tests the life cycle of the index files.
 
 use super::*;
 use Field::Any;
@@ -7,7 +7,7 @@ fn later(bench: &Bench, days: u64) -> Timestamp {
     bench.now.after(Duration::from_secs(days * 24 * 3600))
 }
 
-/// Whether some bytes are anywhere in the closed files.
+/// Closes the index files and returns whether any of them contains `text`.
 fn is_on_disk(indexes: &Indexes, text: &str) -> bool {
     indexes.close_idle(IDLE);
     let mut files = fs::read_dir(&indexes.folder).unwrap();
@@ -56,11 +56,11 @@ fn words_of_removed_messages_leave_the_file() {
     assert!(visit(&indexes, bench.now) && visit(&indexes, later(&bench, 1)));
     assert!(!visit(&indexes, later(&bench, 8)));
     assert!(!is_on_disk(&indexes, "zconfidential") && is_on_disk(&indexes, "junheard"));
-    // many do not wait
+    // When many messages are removed, their terms are purged without delay.
     remove(&mut bench, &[2, 3, 4, 5, 32]);
     assert!(!visit(&indexes, later(&bench, 9)));
     assert!(!is_on_disk(&indexes, "junheard"));
-    // the number of the last document is given again
+    // The id of the last document is reused.
     append(&mut bench, ["fresh"]);
     assert_eq!(find(&bench, &indexes, ASKING, (Any, "fresh")), (vec![33], true));
     assert_eq!(find(&bench, &indexes, ASKING, (Any, "note")), ((6..32).collect(), true));

@@ -1,4 +1,4 @@
-//! What people find.
+//! Tests which messages a full-text query matches.
 
 use super::*;
 use crate::{Refusal, tests::BOB};
@@ -55,7 +55,7 @@ fn words_are_found_in_any_script_and_field() {
         (Body, "budget", &[]),
         (FileName, "2027.pdf", &[2]),
         (Any, "budget", &[2]),
-        // one and two letters begin a word only in subjects and people
+        // A term of one or two letters matches as a prefix only in subjects and address fields.
         (Any, "jo", &[1]),
         (Any, "jou", &[4]),
         (Subject, "o", &[2]),
@@ -71,7 +71,7 @@ fn words_are_found_in_any_script_and_field() {
         (Any, "\"하세요 여러\"", &[3]),
         (Any, "οδος прив lodz مرحبا किताब", &[4]),
         (Any, "कताब", &[]),
-        // none of it is syntax
+        // No part of a query is interpreted as FTS query syntax.
         (Any, "NEAR(quick fox)", &[]),
         (Any, "NEAR (the end)", &[1]),
         (Any, "quick OR journey", &[]),
@@ -125,7 +125,7 @@ fn a_large_mailbox_answers_with_its_newest_mail_until_it_is_read() {
     assert_eq!(find(&bench, &indexes, ASKING, (Any, "common")), (newest.collect(), false));
     assert_eq!(indexes.take_wanted(), Some(ADA));
     visit(&indexes, bench.now);
-    // and after a start
+    // The result is the same after a restart.
     for indexes in [&indexes, &super::indexes(&bench)] {
         let found = find(&bench, indexes, LOOKING, (Any, "common"));
         assert_eq!(found, ((1..=all as Uid).collect(), true));

@@ -1,4 +1,4 @@
-//! A store that runs.
+//! Tests the full-text index of a running store.
 
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
 use rand::{Rng, SeedableRng, rngs::StdRng};
@@ -51,7 +51,7 @@ async fn a_store_indexes_by_itself_finds_what_reading_finds_and_removes_the_file
     let inbox = reading.folder(ADA, "INBOX").id;
     for is_indexed in [false, true] {
         if is_indexed {
-            // nobody has asked for Bob's, which comes after Ada's
+            // Bob's mailbox has not been searched, and the background task indexes it after Ada's.
             until("indexed and closed", || {
                 let is_closed = !file(BOB).with_extension("db-wal").exists();
                 is_closed && fs::metadata(file(BOB)).is_ok_and(|file| file.len() > 8192)

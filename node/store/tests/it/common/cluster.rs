@@ -1,4 +1,4 @@
-//! Several nodes in this process, with links that can be cut.
+//! An in-process cluster whose network links can be cut.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -13,12 +13,12 @@ use tempfile::TempDir;
 
 use super::wires::Wires;
 
-/// Where everything is, the same for all nodes.
+/// The locations of stores and mailboxes, shared by all nodes.
 #[derive(Default)]
 pub(crate) struct Places {
     pub(crate) stores: Mutex<BTreeMap<GroupId, Vec<NodeId>>>,
     pub(crate) mailboxes: Mutex<BTreeMap<MailboxId, GroupId>>,
-    /// `None`: the first one with clusters.
+    /// The cluster level. `None` means level 2, the first that supports clusters.
     pub(crate) level: Mutex<Option<u32>>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Cluster {
     pub(crate) machines: BTreeMap<NodeId, Machine>,
 }
 
-/// Polls until it is so.
+/// Polls until `condition` holds, and panics after 20 seconds.
 pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
     while !is_so() {
@@ -62,7 +62,7 @@ pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 }
 
 impl Cluster {
-    /// So many nodes without stores.
+    /// Starts `nodes` nodes without stores.
     pub(crate) async fn new(nodes: u64) -> Self {
         let (wires, places) = (Wires::default(), Arc::new(Places::default()));
         let mut cluster = Self { wires, places, machines: BTreeMap::new() };
@@ -79,7 +79,7 @@ impl Cluster {
         cluster
     }
 
-    /// Three nodes with one store on all, led by the first.
+    /// Starts three nodes that each hold a replica of one store. Node 1 is the leader.
     pub(crate) async fn of_three() -> Self {
         let mut cluster = Self::new(3).await;
         cluster.add_store(GroupId(1), &[1, 2, 3]).await;
@@ -108,7 +108,7 @@ impl Cluster {
         opened
     }
 
-    /// A store whose voters are all `nodes`; the first leads.
+    /// Creates a store with all of `nodes` as voters. The first node is the leader.
     pub(crate) async fn add_store(&mut self, store: GroupId, nodes: &[u64]) {
         let ids: Vec<_> = nodes.iter().copied().map(NodeId).collect();
         self.places.stores.lock().insert(store, ids.clone());
@@ -121,7 +121,7 @@ impl Cluster {
         for node in ids.iter().skip(1) {
             group.add_learner(*node).await.unwrap();
         }
-        // whom the group lists may be a moment behind what it agreed on
+        // The membership that the group reports may briefly lag behind the committed one.
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
         while let Err(error) = group.set_voters(ids.iter().copied().collect()).await {
             assert!(std::time::Instant::now() < deadline, "{error}");
@@ -129,7 +129,7 @@ impl Cluster {
         }
     }
 
-    /// A mailbox in a store.
+    /// Creates a mailbox in the given store.
     pub(crate) async fn mailbox(&self, mailbox: MailboxId, store: u64) {
         self.places.mailboxes.lock().insert(mailbox, GroupId(store));
         let request = Request::CreateMailbox { mailbox, quota: Quota::default() };
@@ -137,7 +137,7 @@ impl Cluster {
         assert_eq!(first.stores.request(request).await.unwrap(), Response::Done);
     }
 
-    /// Which of these nodes leads a store, as soon as one does.
+    /// Waits until one of the given nodes leads the store, and returns that node.
     pub(crate) async fn leader(&self, store: u64, among: &[u64]) -> u64 {
         let leads = |node: &&u64| self.store(**node, store).leads();
         until("a leader", || among.iter().any(|node| leads(&node))).await;
@@ -168,7 +168,7 @@ pub(crate) fn deliver(delivery: u128, to: &[MailboxId], text: &[u8]) -> Request 
     }
 }
 
-/// A message of about so many bytes.
+/// Builds a unique message of about `size` bytes.
 pub(crate) fn text(number: u64, size: usize) -> Vec<u8> {
     let mut text = format!("Subject: number {number}\r\n\r\n").into_bytes();
     let line = format!("{number} is the number of this message, so that none is like another\r\n");

@@ -1,4 +1,4 @@
-//! The real disk, with syncs taken out on purpose.
+//! A wrapper around the real disk that can skip syncs and misreport free space.
 
 use std::{
     io,
@@ -14,10 +14,11 @@ use posthouse_cluster::{
     env::{Disk, File, Open},
 };
 
-/// Environment variable: files with this text in their path are never synced.
+/// The environment variable that disables syncs for files whose path contains its value.
 pub(crate) const NO_SYNC: &str = "POSTHOUSE_TEST_NO_SYNC";
 
-/// The machine; there is always room on its disk, and syncs are left out as the variable says.
+/// Returns the real environment with a disk that always reports free space and skips syncs
+/// according to [`NO_SYNC`].
 pub(crate) fn environment() -> Environment {
     let mut env = Environment::real();
     let unsynced = std::env::var(NO_SYNC).ok();
@@ -25,7 +26,7 @@ pub(crate) fn environment() -> Environment {
     env
 }
 
-/// The machine with a disk that says that so many bytes are free.
+/// Returns the real environment with a disk that reports `free` bytes of free space.
 pub(crate) fn with_free_space(free: Arc<AtomicU64>) -> Environment {
     let mut env = Environment::real();
     env.disk = Arc::new(Leaky { inner: env.disk, unsynced: None, free });

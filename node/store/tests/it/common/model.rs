@@ -1,4 +1,4 @@
-//! What must be in the store.
+//! A model of what the store must contain.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -8,17 +8,17 @@ use posthouse_store::{
 
 use super::{Action, Op, WRITERS, folder, mailbox, writer::Said};
 
-/// All that was begun and acknowledged so far.
+/// All operations that have been started or acknowledged so far.
 #[derive(Clone, Default)]
 pub(crate) struct Model {
     pub(crate) done: HashSet<Op>,
     pub(crate) pending: Vec<Op>,
-    /// Which message is under which uid of a writer's INBOX.
+    /// Maps a writer and a UID in its INBOX to the number of the message.
     uids: HashMap<(u64, Uid), u64>,
     pub(crate) next: u64,
 }
 
-/// A message by its writer and number.
+/// Identifies a message by its writer and operation number.
 type Name = (u64, u64);
 
 impl Model {
@@ -43,12 +43,12 @@ impl Model {
         }
     }
 
-    /// For [`super::writer::PENDING`].
+    /// Formats the pending operations for [`super::writer::PENDING`].
     pub(crate) fn pending_text(&self) -> String {
         self.pending.iter().map(Op::to_string).collect::<Vec<_>>().join(";")
     }
 
-    /// Messages that must be in a mailbox, and those that may.
+    /// Returns the messages that must be in a writer's mailbox, and those that may be.
     fn messages(&self, writer: u64) -> (HashSet<Name>, HashSet<Name>) {
         let of = |ops: &mut dyn Iterator<Item = &Op>| {
             ops.filter(|op| match op.action {
@@ -62,13 +62,13 @@ impl Model {
         (of(&mut self.done.iter()), of(&mut self.pending.iter()))
     }
 
-    /// The message that an operation on an item concerns.
+    /// Returns the message that a flag or move operation applies to.
     fn target(&self, op: &Op) -> Option<Name> {
         let (Action::Flag(uid) | Action::Move(uid)) = op.action else { return None };
         self.uids.get(&(op.writer, uid)).map(|number| (op.writer, *number))
     }
 
-    /// Compares with the store; the first difference is the error.
+    /// Compares the model with the store and returns the first difference as an error.
     pub(crate) async fn check(&self, store: &Store, known: &mut Known) -> Result<(), String> {
         for writer in 0..WRITERS {
             self.check_mailbox(store, writer, known)
@@ -163,12 +163,13 @@ impl Model {
     }
 }
 
-/// Messages that were read and verified before.
+/// A cache of the messages that have already been read and verified.
 #[derive(Default)]
 pub(crate) struct Known(HashMap<[u8; 32], Name>);
 
 impl Known {
-    /// The name of an item's message: read, and compared byte for byte, the first time.
+    /// Returns the key of an item's message. On first use, the body is read and compared byte for
+    /// byte.
     async fn name(
         &mut self,
         store: &Store,
@@ -202,7 +203,7 @@ fn name_of(body: &[u8]) -> Option<Name> {
     Some((writer.parse().ok()?, number.parse().ok()?))
 }
 
-/// All items of a folder, its counters compared with them.
+/// Returns all items of a folder and checks the folder's counters against them.
 async fn items(store: &Store, writer: u64, name: &str) -> Result<Vec<Item>, String> {
     let row = folder(store, writer, name).await?;
     let mut all: Vec<Item> = Vec::new();

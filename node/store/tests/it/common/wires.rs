@@ -1,4 +1,4 @@
-//! Links between nodes of one process, which can be cut and can lose answers.
+//! An in-process network whose links can be cut and can drop responses.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +23,7 @@ struct State {
     longest: BTreeMap<Service, usize>,
 }
 
-/// All links. Cheap to clone.
+/// The links between all nodes. This handle is cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct Wires(Arc<Mutex<State>>);
 
@@ -33,13 +33,13 @@ struct End {
 }
 
 impl Wires {
-    /// The end of a node.
+    /// Registers a node and returns its network endpoint.
     pub(crate) fn end(&self, me: NodeId) -> Arc<dyn Network> {
         self.0.lock().nodes.insert(me);
         Arc::new(End { me, wires: self.clone() })
     }
 
-    /// Cuts a node off from all others, or only from `from`.
+    /// Disconnects a node from all other nodes, or only from `from`.
     pub(crate) fn cut(&self, node: NodeId, from: Option<NodeId>) {
         let mut state = self.0.lock();
         let others: Vec<_> =
@@ -49,22 +49,22 @@ impl Wires {
         }
     }
 
-    /// All links are whole again.
+    /// Restores all links.
     pub(crate) fn heal(&self) {
         self.0.lock().cut.clear();
     }
 
-    /// The next answers of this service get lost.
+    /// Drops the next `count` responses of this service.
     pub(crate) fn lose(&self, service: Service, answers: u32) {
         self.0.lock().lose.insert(service, answers);
     }
 
-    /// Whether none are left to be lost.
+    /// Returns whether all responses that were scheduled to be dropped have been dropped.
     pub(crate) fn lost_all(&self, service: Service) -> bool {
         self.0.lock().lose.get(&service).is_none_or(|left| *left == 0)
     }
 
-    /// Longest question or answer of this service.
+    /// Returns the size of the largest request or response of this service so far.
     pub(crate) fn longest(&self, service: Service) -> usize {
         self.0.lock().longest.get(&service).copied().unwrap_or(0)
     }
@@ -104,7 +104,7 @@ impl Network for End {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 return Err(LinkError::Unreachable(to, "the line is cut".into()));
             };
-            // goes on even if nobody waits for the answer any more
+            // The handler keeps running even if the caller stops waiting for the response.
             let answered = tokio::spawn(handler.handle(me, question));
             let answer = match tokio::time::timeout(patience, answered).await {
                 Ok(Ok(answer)) => answer,

@@ -1,4 +1,5 @@
-//! The child process: writers that say on standard output what they begin and what was acknowledged.
+//! The child process of the crash tests. Its writers report on standard output which operations
+//! they start and which are acknowledged.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -13,31 +14,33 @@ use posthouse_store::{Flags, Message, NewItem, Quota, Request, Response, Store};
 
 use super::{Action, Op, WRITERS, disk, mailbox, open};
 
-/// Where the child works; if it is not set, there is nothing to do.
+/// The variable that names the child's data directory. If it is not set, the process is not a
+/// child.
 pub(crate) const FOLDER: &str = "POSTHOUSE_TEST_FOLDER";
-/// Operations that were not acknowledged the last time, separated by `;`.
+/// The variable that lists the unacknowledged operations of the previous run, separated by `;`.
 pub(crate) const PENDING: &str = "POSTHOUSE_TEST_PENDING";
-/// Number of the next operation of each writer.
+/// The variable that holds the number of each writer's next operation.
 pub(crate) const NEXT: &str = "POSTHOUSE_TEST_NEXT";
-/// Milliseconds between two operations of a writer.
+/// The variable that holds the delay between two operations of a writer, in milliseconds.
 pub(crate) const PAUSE: &str = "POSTHOUSE_TEST_PAUSE";
-/// Instead of writing as ever: put so many items into the first INBOX, a thousand at a time.
+/// The variable that makes the child append this many items to the first INBOX, 1,000 at a time,
+/// instead of running the writers.
 pub(crate) const FILL: &str = "POSTHOUSE_TEST_FILL";
-/// Line that says that writing begins, or that filling is done.
+/// The line that signals that the writers are starting or that filling has finished.
 const READY: &str = "READY";
 
-/// What a child said.
+/// One line of output from the child.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Said {
     Ready,
     Begun(Op),
-    /// With the uid that it got, 0 if none.
+    /// The operation was acknowledged. The number is the assigned UID, or 0 if there is none.
     Done(Op, u32),
 }
 
 fn say(line: &str) {
     let mut out = std::io::stdout().lock();
-    // a parent that is gone will kill us anyway
+    // A write error means that the parent has gone, and this process is about to be killed anyway.
     let _ = writeln!(out, "\n{line}");
     let _ = out.flush();
 }
@@ -113,7 +116,8 @@ async fn fill(store: &Store, items: u64) {
     }
 }
 
-/// Does it and says so before and after; returns the uid of a message in the own INBOX.
+/// Executes an operation and reports its start and its acknowledgement. Returns the UID of a
+/// message that was appended to the writer's INBOX, or 0.
 async fn act(store: &Store, op: Op) -> u32 {
     if op.action == Action::Checkpoint {
         store.group().checkpoint().await.unwrap();
@@ -129,7 +133,7 @@ async fn act(store: &Store, op: Op) -> u32 {
     uid
 }
 
-/// Starts a child that works in `folder`, by running the current test again.
+/// Starts a child process that works in `folder`, by running the current test again.
 pub(crate) fn spawn(folder: &Path, variables: &[(&str, String)]) -> (Child, Lines) {
     let mut command = Command::new(std::env::current_exe().unwrap());
     let test = std::thread::current();
@@ -166,14 +170,14 @@ fn parse(line: &str) -> Option<Said> {
     Some(Said::Done(Op::parse(op)?, uid.parse().ok()?))
 }
 
-/// What a child says.
+/// The output streams of a child process.
 pub(crate) struct Lines {
     lines: mpsc::Receiver<Said>,
     errors: mpsc::Receiver<String>,
 }
 
 impl Lines {
-    /// What was said so far, up to now or to `until` if that has not come yet.
+    /// Collects reports until the child is ready, exits or times out.
     pub(crate) fn until_ready(&self) -> Vec<Said> {
         let deadline = Instant::now() + Duration::from_secs(120);
         let mut said = Vec::new();
@@ -187,17 +191,17 @@ impl Lines {
         }
     }
 
-    /// What is there now.
+    /// Returns the reports that have arrived so far, without blocking.
     pub(crate) fn so_far(&self) -> Vec<Said> {
         self.lines.try_iter().filter(|said| *said != Said::Ready).collect()
     }
 
-    /// Everything to the end of a child that has been killed.
+    /// Returns all remaining reports of a child that has been killed.
     pub(crate) fn rest(&self) -> Vec<Said> {
         self.lines.iter().filter(|said| *said != Said::Ready).collect()
     }
 
-    /// What it wrote on standard error, once it has ended.
+    /// Returns the standard error output of a child that has exited.
     pub(crate) fn errors(&self) -> String {
         self.errors.recv_timeout(Duration::from_secs(5)).unwrap_or_default()
     }

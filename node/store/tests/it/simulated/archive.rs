@@ -1,4 +1,5 @@
-//! All mail is archived. That the mailbox and the spool have what was acknowledged, once, the others show.
+//! Checks that all mail is archived. Other modules check that the mailbox and the spool hold each
+//! acknowledged message exactly once.
 
 use posthouse_store::{
     ArchiveAnswer, ArchiveQuestion, Arriving, BodyHash, Direction, Entry, Party, Record, Recorded,
@@ -23,7 +24,7 @@ pub(crate) fn entry(arriving: &Arriving<'_>) -> Entry {
     }
 }
 
-/// The messages of all volumes, if their chains are whole.
+/// Returns the messages of all volumes, or an error if a hash chain is broken.
 async fn archived(stores: &Stores) -> Result<Vec<BodyHash>, String> {
     let mut all = Vec::new();
     for volume in stores.volumes().await.map_err(|error| error.to_string())? {

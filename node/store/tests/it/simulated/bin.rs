@@ -1,4 +1,4 @@
-//! Getting back what was removed.
+//! Recovers deleted messages and checks that none is lost.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use posthouse_store::{
 
 use super::{clients::look, cluster::SORTED};
 
-/// The folder that things come back into.
+/// The folder into which items are recovered.
 const BACK: &str = "Back";
 
 fn removed() -> Pick {
@@ -20,8 +20,9 @@ pub(crate) async fn recover(stores: &Stores) -> Option<()> {
     stores.take_from_bin(SORTED, change, Duration::MAX).await.ok().map(drop)
 }
 
-/// All messages of the mailbox that they are removed from, wherever they are now; `None` too if the trail has not one line for
-/// each removal.
+/// Returns all messages of [`DELETION_MAILBOX`], whether they are in INBOX, recoverable or
+/// recovered. Returns `None` if a request fails or the audit log does not have exactly one entry
+/// for each deletion.
 pub(crate) async fn everything(stores: &Stores) -> Option<Vec<BodyHash>> {
     let bin = stores.binned(SORTED, (removed(), String::new()), None, 1000).await.ok()?;
     let mut all: Vec<_> = bin.items.iter().map(|item| item.body).collect();

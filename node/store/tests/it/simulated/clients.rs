@@ -1,4 +1,5 @@
-//! Clients that deliver, remove, look, plan meetings and change a setting, on any node.
+//! Simulated clients that deliver, delete and read mail, schedule meetings and change a setting, on
+//! any node.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,12 +24,12 @@ use super::{
     meetings::{self, Deed},
 };
 
-/// How long a client waits for a node before it goes to another one.
+/// How long a client waits for a node before it tries another one.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// A setting on which nothing depends, and its value when nobody has set it.
+/// A setting that affects nothing in the simulation, and its default value.
 const SETTING: &str = "ldap.size_limit";
 const UNSET: u64 = 5000;
-/// Every so many messages are longer than what travels within the log.
+/// One message in this many is too large to be stored inline in the Raft log.
 const LARGE_EVERY: u64 = 4;
 
 #[derive(Clone, Debug)]
@@ -50,7 +51,7 @@ enum Reply {
     Seen(Seen),
     Emails(Vec<emails::Shown>),
     Value(u64),
-    /// It may have taken effect, or not.
+    /// The request may or may not have taken effect.
     Failed,
 }
 
@@ -59,7 +60,7 @@ struct Flight {
     called: u64,
     since: Duration,
     at: Option<(NodeId, u64)>,
-    /// With the time of the answer.
+    /// The reply, with the sequence number at which it arrived.
     reply: Arc<Mutex<Option<(u64, Reply)>>>,
 }
 
@@ -77,7 +78,7 @@ pub(crate) struct Clients {
     serial: u64,
 }
 
-/// The text of a message: no two are the same.
+/// Returns the unique content of the message with this number.
 fn text(number: u64) -> Vec<u8> {
     let lines = if number.is_multiple_of(LARGE_EVERY) { 400 } else { 2 };
     let line = format!("{number} is the number of this message, none is like another\r\n");
@@ -101,7 +102,7 @@ fn delivery(number: u64) -> Request {
     }
 }
 
-/// The INBOX of a mailbox.
+/// Reads the INBOX of a mailbox.
 pub(crate) async fn look(stores: &Stores, mailbox: MailboxId) -> Option<Seen> {
     let request = Request::Folder { mailbox, name: "INBOX".into() };
     let Ok(Response::Folder(folder)) = stores.request(request).await else { return None };
@@ -156,7 +157,7 @@ async fn perform(ask: Ask, running: Running) -> Option<Reply> {
     }
 }
 
-/// Sends a flight to a node, if that runs.
+/// Sends the request to a node, if that node is running.
 fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
     (flight.at, flight.since, flight.reply) = (None, cluster.world.now(), Arc::default());
     let Some((life, running)) = cluster.running(node) else { return };
@@ -166,7 +167,7 @@ fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
     let ask = flight.ask.clone();
     cluster.world.spawn(node, async move {
         let outcome = perform(ask, running).await.unwrap_or(Reply::Failed);
-        // when the power went meanwhile, nobody hears this
+        // If the node has lost power in the meantime, the client never receives the reply.
         if !disk.is_off() {
             *reply.lock() = Some((sequence.next(), outcome));
         }
@@ -184,12 +185,12 @@ impl Clients {
         }
     }
 
-    /// Whether nobody waits for anything.
+    /// Returns whether no client has a request in flight.
     pub(crate) fn idle(&self) -> bool {
         self.clients.iter().all(|client| client.flight.is_none())
     }
 
-    /// A millisecond. Nothing new begins when `end`.
+    /// Advances all clients by one millisecond. If `end` is set, no new requests start.
     pub(crate) fn step(&mut self, cluster: &Cluster, end: bool) {
         let mut clients = std::mem::take(&mut self.clients);
         for client in &mut clients {
@@ -249,7 +250,8 @@ impl Clients {
         };
         if again {
             client.node = NodeId(self.random.random_range(1..4));
-            // a message is tried until it is taken, and so is every other new event; of the rest nobody knows what became of it
+            // Deliveries and every second new event are retried until they succeed. The outcome of
+            // any other request remains unknown.
             let insists = match flight.ask {
                 Ask::Deliver(_) => true,
                 Ask::Meet((Deed::Invite, number)) => number.is_multiple_of(2),

@@ -1,4 +1,5 @@
-//! Three nodes, each with a replica of the directory and of one store: founded, crashed and started again.
+//! Bootstraps, crashes and restarts three nodes, each with a replica of the directory and of one
+//! store.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,25 +32,25 @@ use super::{
     meetings::{self, Shown},
 };
 
-/// Every message goes to both. Nothing is taken out of the first.
+/// The mailbox from which nothing is deleted. Every message is delivered to both mailboxes.
 pub(crate) const KEPT: MailboxId = MailboxId(Uuid::from_u128(1));
-/// And much out of the second.
+/// The mailbox from which the clients delete many messages.
 pub(crate) const SORTED: MailboxId = MailboxId(Uuid::from_u128(2));
 
 pub(crate) const STORE: GroupId = GroupId(1);
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
-/// Databases within the folder of a node.
+/// The paths of the databases, relative to a node's data directory.
 const DATABASES: [&str; 2] = ["directory/directory.sqlite", "store/store.db"];
-/// How long a start waits for the majority, as that of the program does.
+/// How long a starting node waits for a quorum, as the server does.
 const CATCH_UP: Duration = Duration::from_secs(5);
-/// Simulated time within which the cluster must be founded.
+/// The simulated time within which the cluster must be bootstrapped.
 const FOUNDED: Duration = Duration::from_secs(60);
 
 pub(crate) fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// Where everything is: in one store, on all nodes.
+/// Locates every mailbox in one store that has a replica on every node.
 struct Places;
 
 impl Locate for Places {
@@ -82,7 +83,7 @@ impl Locate for Places {
     }
 }
 
-/// What runs on a node.
+/// The components of a running node.
 #[derive(Clone)]
 pub(crate) struct Running {
     pub(crate) node: Node,
@@ -97,26 +98,26 @@ impl Running {
     }
 }
 
-/// What became of a start.
+/// The result of starting a node.
 #[derive(Default)]
 struct Started {
     running: Option<Running>,
     failed: Option<String>,
 }
 
-/// One node through its lives.
+/// The state of one node across its restarts.
 #[derive(Default)]
 struct Member {
     life: u64,
     started: Arc<Mutex<Started>>,
-    /// When it is started again, if it is down.
+    /// The time at which the node restarts, if it is down.
     due: Option<Duration>,
 }
 
 pub(crate) struct Cluster {
     pub(crate) world: World,
     pub(crate) random: ChaCha12Rng,
-    /// What was done to the nodes, by kind.
+    /// The number of injected faults of each kind.
     pub(crate) counts: BTreeMap<&'static str, u64>,
     members: BTreeMap<NodeId, Member>,
     scratch: TempDir,
@@ -146,7 +147,7 @@ async fn start(boot: Boot, id: NodeId) -> Result<Running, String> {
     Ok(Running { node, directory, store, stores })
 }
 
-/// Makes all nodes voters of both groups, and the mailboxes.
+/// Makes all nodes voters of both groups and creates the mailboxes.
 async fn found(running: Running) {
     let clock = running.node.environment().clock.clone();
     for group in running.groups() {
@@ -167,7 +168,7 @@ async fn found(running: Running) {
 }
 
 impl Cluster {
-    /// Three nodes that are whole.
+    /// Starts a healthy cluster of three nodes.
     pub(crate) fn founded(seed: u64) -> Result<Self, String> {
         let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
         let mut random = ChaCha12Rng::seed_from_u64(seed);
@@ -209,7 +210,7 @@ impl Cluster {
         *self.counts.entry(what).or_default() += 1;
     }
 
-    /// What runs on a node, and which life of it that is.
+    /// Returns the incarnation number and the components of a node, if it is running.
     pub(crate) fn running(&self, node: NodeId) -> Option<(u64, Running)> {
         let member = &self.members[&node];
         member.started.lock().running.clone().map(|running| (member.life, running))
@@ -219,7 +220,7 @@ impl Cluster {
         self.members[&node].life
     }
 
-    /// A node that leads the store, as it says.
+    /// Returns a node that considers itself the leader of the store.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let leads = |node: &NodeId| self.running(*node).is_some_and(|(_, r)| r.store.leads());
         NODES.into_iter().find(leads)
@@ -229,10 +230,11 @@ impl Cluster {
         self.scratch.path().join(format!("node-{}", node.0))
     }
 
-    /// Ends a node's process; it is started again after `pause`.
+    /// Kills a node's process and schedules its restart after `downtime`.
     pub(crate) fn crash(&mut self, node: NodeId, how: Crash, pause: Duration) {
         let due = Some(self.world.now() + pause);
-        // SQLite tidies up when the process is taken apart; a real one would not have lived to do it
+        // The files are captured first because SQLite cleans up when it is dropped, which a killed
+        // process could not do.
         let files = Moment::of(&self.folder(node)).unwrap();
         let Some(member) = self.members.get_mut(&node) else { return };
         (member.due, member.life) = (due, member.life + 1);
@@ -242,7 +244,7 @@ impl Cluster {
         files.restore(how, &mut self.random).unwrap();
     }
 
-    /// Stops a node in order, then starts it again.
+    /// Shuts a node down cleanly and then restarts it.
     pub(crate) fn restart(&mut self, node: NodeId) {
         let Some((_, running)) = self.running(node) else { return };
         let started = self.members[&node].started.clone();
@@ -253,7 +255,7 @@ impl Cluster {
         });
     }
 
-    /// A millisecond.
+    /// Advances the simulation by one millisecond.
     pub(crate) fn step(&mut self) {
         for node in self.world.step() {
             self.count("power cut at a disk operation");
@@ -289,7 +291,8 @@ impl Cluster {
         });
     }
 
-    /// An INBOX and the meetings as a node shows them, after it has compared all bodies that it has with their hashes.
+    /// Verifies the hashes of all bodies on a node, and then reads an INBOX, the meetings and the
+    /// emails through that node. Also verifies the archive.
     pub(crate) fn inbox(
         &mut self,
         node: NodeId,
@@ -324,7 +327,7 @@ impl Cluster {
         Err(format!("{node} does not answer"))
     }
 
-    /// Why the replicas are not all the same and complete, if they are not.
+    /// Describes how the replicas differ or are incomplete. Returns `None` if they have converged.
     pub(crate) fn differs(&self) -> Option<String> {
         let mut applied = BTreeSet::new();
         for node in NODES {
@@ -357,7 +360,7 @@ impl Cluster {
     }
 }
 
-/// Every row of every table of a database.
+/// Returns every row of every table in a database.
 fn content(path: &Path) -> Vec<String> {
     let db = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
     let sql = "select name from sqlite_master where type = 'table' and name not like 'sqlite_%'";

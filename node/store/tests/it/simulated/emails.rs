@@ -1,4 +1,5 @@
-//! Emails: delivered ones get their ids from whoever leads when somebody asks; drafts are made of uploads and filed.
+//! Exercises emails. The current leader assigns ids to delivered messages on demand, and clients
+//! create drafts from uploads and file them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use posthouse_store::{
 
 use super::cluster::KEPT;
 
-/// An email with its thread and its message, and whether it is in the archive.
+/// An email's id, thread and body hash, and whether it is in the Archive folder.
 pub(crate) type Shown = (EmailId, ThreadId, BodyHash, bool);
 
 fn text(number: u64) -> Bytes {
@@ -19,7 +20,8 @@ fn text(number: u64) -> Bytes {
     format!("References: <first@x>\r\nSubject: draft\r\n\r\n{number} {lines}").into()
 }
 
-/// Uploads a message, makes a draft of that and files it. `None`: some of it may have taken effect.
+/// Uploads a message, creates a draft from it and moves the draft to Archive. If the result is
+/// `None`, some of the steps may have taken effect.
 pub(crate) async fn file(stores: &Stores, number: u64) -> Option<Vec<Shown>> {
     let emails = stores.emails(KEPT, Among::All);
     let folders = emails.folders().await.ok()?.value;
@@ -52,7 +54,7 @@ pub(crate) async fn look(stores: &Stores) -> Option<Vec<Shown>> {
     Some(shown)
 }
 
-/// What clients were told of emails.
+/// Records the emails that clients have observed.
 #[derive(Default)]
 pub(crate) struct Emails {
     ids: BTreeMap<EmailId, (ThreadId, BodyHash)>,
@@ -61,7 +63,7 @@ pub(crate) struct Emails {
 }
 
 impl Emails {
-    /// A message has one id and one thread, for ever.
+    /// Records the emails and checks that the id and the thread of a message never change.
     pub(crate) fn saw(&mut self, shown: &[Shown]) -> Result<(), String> {
         for (id, thread, body, is_filed) in shown.iter().copied() {
             let same = *self.ids.entry(id).or_insert((thread, body)) == (thread, body);
@@ -73,7 +75,8 @@ impl Emails {
         Ok(())
     }
 
-    /// In the end all is there that anybody has seen, and what was filed still is.
+    /// Checks that the final state contains every email that was observed, and that filed emails
+    /// are still filed.
     pub(crate) fn judge(&mut self, shown: &[Shown]) -> Result<(), String> {
         self.saw(shown)?;
         let filed = shown.iter().filter(|one| one.3).count();

@@ -1,4 +1,4 @@
-//! What goes wrong in a run: kinds, and for how long.
+//! Injects faults of various kinds and durations into a simulation run.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use rand::{Rng, seq::SliceRandom};
 
 use super::cluster::{Cluster, ms};
 
-/// A kind of fault, with its name in the report.
+/// The kinds of fault, by the names that appear in the report.
 const KINDS: [&str; 14] = [
     "process killed",
     "leader killed",
@@ -28,7 +28,7 @@ const KINDS: [&str; 14] = [
     "checkpoint",
 ];
 
-/// The faults of one run.
+/// Schedules the faults of one run.
 pub(crate) struct Faults {
     kinds: Vec<&'static str>,
     longest: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Faults {
     healing: Vec<(Duration, Heal)>,
 }
 
-/// What ends a fault.
+/// An action that ends a fault.
 #[derive(Clone, Copy)]
 enum Heal {
     Open(NodeId, NodeId),
@@ -64,11 +64,11 @@ fn apply(cluster: &mut Cluster, heal: Heal) {
 }
 
 impl Faults {
-    /// A choice of kinds, and of how often they strike.
+    /// Chooses the kinds of fault and their frequency at random.
     pub(crate) fn new(cluster: &mut Cluster) -> Self {
         cluster.world.wires().set_usual(usual());
         let mut kinds = KINDS.to_vec();
-        // some runs have a bit of everything, others much of a few
+        // Some runs use every kind of fault, and others concentrate on a few.
         if cluster.random.random_bool(0.6) {
             kinds.shuffle(&mut cluster.random);
             kinds.truncate(cluster.random.random_range(2..7));
@@ -77,7 +77,8 @@ impl Faults {
         Self { kinds, longest, next: cluster.world.now() + ms(300), healing: Vec::new() }
     }
 
-    /// A millisecond.
+    /// Ends the faults that have expired and injects the next one if it is due. This runs once per
+    /// simulated millisecond.
     pub(crate) fn step(&mut self, cluster: &mut Cluster) {
         let now = cluster.world.now();
         let due: Vec<_> = self.healing.extract_if(.., |(at, _)| *at <= now).collect();

@@ -1,4 +1,4 @@
-//! Real files of simulated machines: what a crash leaves of them.
+//! Models the effect of a crash on the real files of a simulated machine.
 
 use std::{
     fs, io,
@@ -12,10 +12,10 @@ use posthouse_cluster::{
 };
 use rand::Rng;
 
-/// Folder of the copies of state machines, within that of the log.
+/// The subdirectory of the log directory that holds the copies of state machines.
 const COPIES: &str = "copies";
 
-/// A simulated disk, but for the copies of databases: SQLite writes and reads them itself.
+/// A disk that is simulated except for the database copies, which SQLite reads and writes directly.
 pub(crate) struct Split {
     pub(crate) simulated: Arc<dyn Disk>,
     pub(crate) real: Arc<dyn Disk>,
@@ -64,7 +64,7 @@ impl Disk for Split {
     }
 }
 
-/// All files below a folder, as they are at this moment.
+/// The contents of all files under a directory at one instant.
 pub(crate) struct Moment {
     folder: PathBuf,
     files: Vec<(PathBuf, Vec<u8>)>,
@@ -92,8 +92,9 @@ impl Moment {
         Ok(())
     }
 
-    /// Puts them back, whatever was done since; after a power cut without some of what SQLite had not synced: all that came
-    /// since the last checkpoint, which is what its write-ahead log holds.
+    /// Restores the files and discards all later changes. After a power cut, each write-ahead log
+    /// is also truncated at random, because it holds the changes since the last checkpoint, which
+    /// SQLite has not synced.
     pub(crate) fn restore(self, how: Crash, random: &mut impl Rng) -> io::Result<()> {
         if self.folder.exists() {
             fs::remove_dir_all(&self.folder)?;

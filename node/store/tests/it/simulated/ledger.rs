@@ -1,4 +1,4 @@
-//! What clients were told, and what must therefore be so.
+//! Records the responses that clients received and checks the invariants that follow from them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -11,16 +11,17 @@ use super::{
     meetings::Meetings,
 };
 
-/// What a client saw of an INBOX.
+/// The state of an INBOX as a client observed it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     pub(crate) uid_next: Uid,
     pub(crate) items: Vec<(Uid, BodyHash)>,
-    /// At the end: all that [`SORTED`] has, in its bin too.
+    /// All messages of [`DELETION_MAILBOX`], including recoverable ones. Only the final check sets
+    /// this field.
     pub(crate) sorted: Vec<BodyHash>,
 }
 
-/// What was certain about an INBOX when somebody asked for it.
+/// The facts that were certain about an INBOX when a client started to read it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Certain {
     uid_next: Uid,
@@ -35,13 +36,14 @@ pub(crate) struct Ledger {
     pub(crate) meetings: Meetings,
     pub(crate) emails: Emails,
     pub(crate) violations: Vec<String>,
-    /// Which message has these bytes.
+    /// Maps a body hash to the number of its message.
     texts: HashMap<BodyHash, u64>,
     acknowledged: BTreeSet<u64>,
-    /// Which message a uid is, for ever.
+    /// The message that each UID refers to, which must never change.
     uids: BTreeMap<(MailboxId, Uid), BodyHash>,
     uid_next: BTreeMap<MailboxId, Uid>,
-    /// Uids that somebody wanted to remove from [`SORTED`], and those of them that are gone for certain.
+    /// The UIDs that clients have tried to remove from [`DELETION_MAILBOX`], and those whose
+    /// removal was acknowledged.
     condemned: BTreeSet<Uid>,
     removed: BTreeSet<Uid>,
     looks: u64,
@@ -58,7 +60,7 @@ impl Ledger {
         self.acknowledged.insert(number);
     }
 
-    /// A uid that nobody has wanted to remove yet.
+    /// Picks a UID that no client has tried to remove yet.
     pub(crate) fn condemn(&mut self) -> Option<Uid> {
         let known = self.uids.keys().filter(|(mailbox, _)| *mailbox == SORTED);
         let uid = known.map(|(_, uid)| *uid).find(|uid| !self.condemned.contains(uid))?;
@@ -70,14 +72,14 @@ impl Ledger {
         self.removed.insert(uid);
     }
 
-    /// What an answer to a question that is asked now must fit to.
+    /// Returns the facts that the response to a read that starts now must satisfy.
     pub(crate) fn certain(&self, mailbox: MailboxId) -> Certain {
         let removed = if mailbox == SORTED { self.removed.clone() } else { BTreeSet::new() };
         let uid_next = self.uid_next.get(&mailbox).copied().unwrap_or_default();
         Certain { uid_next, acknowledged: self.acknowledged.clone(), removed }
     }
 
-    /// Compares an answer with what was certain before the question.
+    /// Checks a response against the facts that were certain before the request.
     pub(crate) fn saw(&mut self, mailbox: MailboxId, seen: &Seen, certain: &Certain) {
         self.looks += 1;
         if seen.uid_next < certain.uid_next {
@@ -115,7 +117,8 @@ impl Ledger {
         }
     }
 
-    /// Whether all that was seen fits together, and what is there now fits to it.
+    /// Checks that all observations are consistent with each other and with the final state of
+    /// every node.
     pub(crate) fn judge(&mut self, cluster: &mut Cluster) -> Result<(), String> {
         self.settings.check().map_err(|anomaly| format!("settings: {anomaly}"))?;
         for node in cluster.nodes() {

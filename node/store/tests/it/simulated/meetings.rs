@@ -1,5 +1,6 @@
-//! Events with a guest: stored, given another name and called off. Nobody empties the spool here, so it has all that went out, and
-//! the letters that were held and not called back.
+//! Creates, renames and cancels events that have an attendee. The simulation never drains the
+//! spool, so the spool holds all mail that was sent, including held submissions that were not
+//! cancelled.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +13,18 @@ use posthouse_store::{
 
 use super::cluster::SORTED;
 
-/// What is done to the event with a number.
+/// An action on the event with a given number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Deed {
     Invite,
     Rename,
     CallOff,
-    /// A letter is held. An even one is let go and an odd one called back, and then the other is tried.
+    /// Submits a held message. An even-numbered message is released and an odd-numbered one is
+    /// cancelled; then the opposite is attempted.
     Write,
 }
 
-/// Every third one is longer than what travels within the log.
+/// Builds a message or an event. Every third one is too large to be stored inline in the Raft log.
 fn text(what: &str, number: u64) -> Vec<u8> {
     let lines = if number.is_multiple_of(3) { 2000 } else { 1 };
     format!("Subject: {what}\r\n\r\n{}", format!("{what} {number}\r\n").repeat(lines)).into_bytes()
@@ -37,7 +39,7 @@ async fn calendar(stores: &Stores) -> Option<FolderId> {
     folders.iter().find(|folder| folder.slug == "calendar").map(|folder| folder.id)
 }
 
-/// `None`: it may have taken effect, or not.
+/// Performs an action. If the result is `None`, the action may or may not have taken effect.
 pub(crate) async fn perform(stores: &Stores, deed: Deed, number: u64) -> Option<()> {
     let (folder, name) = (calendar(stores).await?, number.to_string());
     let mail = |what, kind: u128| {
@@ -95,9 +97,9 @@ async fn write(stores: &Stores, number: u64) -> Option<()> {
     Some(())
 }
 
-/// What a node shows.
+/// The events and the spooled mail as read through one node.
 pub(crate) struct Shown {
-    /// With their names.
+    /// The name and body hash of each event.
     events: Vec<(String, BodyHash)>,
     sent: Vec<BodyHash>,
 }
@@ -122,7 +124,7 @@ pub(crate) async fn look(stores: &Stores) -> Option<Shown> {
     }
 }
 
-/// What was tried, and what of it was acknowledged.
+/// Records which actions were attempted and which of them were acknowledged.
 #[derive(Default)]
 pub(crate) struct Meetings {
     tried: BTreeSet<(Deed, u64)>,
@@ -130,12 +132,15 @@ pub(crate) struct Meetings {
 }
 
 impl Meetings {
-    /// That deed to an event which is certain to be there and was left alone since; else a new event with this number.
+    /// Chooses the next action. A rename or cancellation applies to an event that certainly exists
+    /// and has not been touched since; if there is none, the action creates a new event with this
+    /// number.
     pub(crate) fn next(&mut self, deed: Deed, number: u64) -> (Deed, u64) {
         let is_alone = |number: &u64| {
             [Deed::Rename, Deed::CallOff].iter().all(|deed| !self.tried.contains(&(*deed, *number)))
         };
-        // even ones are sent again and again, and an early try may still be on its way
+        // Even-numbered events are skipped because their creation is retried, and an earlier
+        // attempt may still be in flight.
         let events = self.acknowledged.iter().filter(|(deed, _)| *deed != Deed::Write);
         let mut once = events.map(|(_, number)| *number).filter(|number| number % 2 == 1);
         let stored = once.find(is_alone);

@@ -132,7 +132,7 @@ fn an_override_of_the_attendee_follows_the_series_and_keeps_its_settings() {
     let cancel = message("CANCEL", &[event(&format!("{THIRD}\r\nSEQUENCE:1"), &[BEN])]);
     assert!(renamed.deliver(&next_day(&cancel)) && renamed.on("20260518").is_none());
 
-    // The instance no longer exists after the series has moved, but the meeting stays private.
+    // The instance does not exist after the series has moved, but the meeting stays private.
     assert!(ben.deliver(&next_day(&invitation).replace("T09", "T10")));
     assert!(!ben.text().contains("RECURRENCE-ID") && is_private(&parse(&ben.text())));
 }

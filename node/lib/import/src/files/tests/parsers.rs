@@ -3,7 +3,7 @@ use proptest::{prelude::*, test_runner::RngSeed};
 use super::{FROM, maildir, mbox, names};
 use crate::Flags;
 
-/// The messages of a file that comes in pieces of this size.
+/// Returns the messages of an mbox file that is fed to the scanner in chunks of this size.
 fn scanned(file: &[u8], size: usize) -> Vec<(Vec<u8>, Flags, Option<i64>)> {
     let mut scanner = mbox::Scanner::default();
     file.chunks(size).for_each(|piece| scanner.feed(piece, false));
@@ -39,7 +39,7 @@ fn a_length_counts_only_where_a_message_ends_there() {
     );
 }
 
-/// Lines that readers of such files stumble over.
+/// Generates lines that are difficult for the parsers.
 fn line() -> impl Strategy<Value = String> {
     let usual = [
         "",

@@ -1,4 +1,4 @@
-//! Which mail is archived, and for how long.
+//! Archive rules: which mail is archived, and for how long.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,32 +13,33 @@ use uuid::Uuid;
 use super::{accounts, address, keep};
 use crate::{Caller, Context, Input, Problem};
 
-/// Most rules of each kind: each message that comes is held against them.
+/// The maximum number of rules of each kind. Every incoming message is matched against all of them.
 const MOST: usize = 500;
 const LONGEST: u32 = 36_500;
 
-/// What is archived, and for how long.
+/// The rules for which mail is archived, and for how long.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ArchiveRules {
-    /// What is archived; without any, nothing is.
+    /// The mail to archive. If the list is empty, nothing is archived.
     scopes: Vec<ArchiveScope>,
-    /// The longest one that fits counts. Mail that none fits stays for ever.
+    /// The retention rules. The longest matching rule applies, and mail that matches none is kept
+    /// indefinitely.
     retention: Vec<ArchiveRetention>,
 }
 
-/// What is archived of a domain.
+/// The mail of a domain that is archived.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ArchiveScope {
-    /// Its name; none: all that have no scope of their own.
+    /// The domain name; null for all domains without a scope of their own.
     domain: Option<String>,
-    /// Of `in`, `out`, `internal` and `relayed`.
+    /// Any of `in`, `out`, `internal` and `relayed`.
     #[schema(value_type = Vec<String>)]
     directions: BTreeSet<Direction>,
 }
 
-/// How long some mail stays. What is left out does not matter.
+/// A retention rule. An omitted criterion matches all mail.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ArchiveRetention {
@@ -49,11 +50,12 @@ pub(crate) struct ArchiveRetention {
     /// `in`, `out`, `internal` or `relayed`.
     #[schema(value_type = Option<String>)]
     direction: Option<Direction>,
-    /// 1 to 36,500; none: for ever.
+    /// The retention period, from 1 to 36,500 days; null to keep the mail indefinitely.
     days: Option<u32>,
 }
 
-/// Of a domain that was removed, the id: its mail is still there.
+/// Returns the name of a domain, or its id if the domain was removed, because its mail stays in the
+/// archive.
 pub(super) fn domain_name(context: &Context, id: Uuid) -> String {
     let name = accounts::domain_name(context, DomainId(id));
     if name.is_empty() { id.to_string() } else { name }
@@ -109,13 +111,13 @@ impl ArchiveRules {
     }
 }
 
-/// What is archived, and for how long.
+/// Returns the archive rules.
 #[utoipa::path(get, path = "/archive/rules", tag = "archive", responses((status = 200, body = ArchiveRules)))]
 pub(crate) async fn get_archive_rules(State(context): State<Arc<Context>>) -> Json<ArchiveRules> {
     Json(view(&context, Rules::of(&context.directory)))
 }
 
-/// Replaces all rules. Retention holds for mail that is there already, too.
+/// Replaces all archive rules. Retention rules also apply to mail that is already archived.
 #[utoipa::path(put, path = "/archive/rules", tag = "archive", request_body = ArchiveRules,
     responses((status = 200, body = ArchiveRules)))]
 pub(crate) async fn put_archive_rules(

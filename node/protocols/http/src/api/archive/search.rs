@@ -1,4 +1,4 @@
-//! The archive for those who have the right to search it.
+//! Archive search and export, for users who have the right to search.
 
 use std::{io, sync::Arc};
 
@@ -20,15 +20,16 @@ use crate::{
     problem::{At, Params},
 };
 
-/// Whose right is used.
+/// The user whose right to search is used.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct InTheName {
-    /// Only for the command line of a node, which has no right of its own: a user who has it.
+    /// A user who has the right to search. This is only for a node's command line, which has no
+    /// such right of its own.
     by: Option<String>,
 }
 
-/// What is looked for: all of it has to hold. Parts are enough, in any case.
+/// The search criteria, all of which must match. Text is matched as a substring, ignoring case.
 #[derive(Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ArchiveQuery {
@@ -36,39 +37,39 @@ pub(crate) struct ArchiveQuery {
     since: Option<u64>,
     /// Accepted before this time.
     before: Option<u64>,
-    /// In the envelope, in From, or signed on.
+    /// Matches the envelope sender, the From header or the authenticated user.
     sender: Option<String>,
-    /// As given or as reached, hidden ones too.
+    /// Matches original and final recipients, including Bcc recipients.
     recipient: Option<String>,
-    /// Sender or recipient.
+    /// Matches the sender or a recipient.
     person: Option<String>,
-    /// In the subject.
+    /// Matches the subject.
     subject: Option<String>,
-    /// Each of them in the text or the subject.
+    /// Words that must all occur in the body or the subject.
     words: Option<String>,
     /// `in`, `out`, `internal` or `relayed`.
     #[param(value_type = Option<String>)]
     direction: Option<Direction>,
 }
 
-/// Which page.
+/// The page to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ArchivePage {
-    /// `next` of the page before.
+    /// The `next` value of the previous page.
     from: Option<String>,
-    /// At most so many, up to 200; 50 if left out.
+    /// The maximum number of messages, up to 200. The default is 50.
     limit: Option<usize>,
 }
 
-/// A page of what was found.
+/// A page of search results.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ArchiveFound {
-    /// The newest first.
+    /// The messages, newest first.
     items: Vec<ArchivedMessage>,
     /// Where the next page begins.
     next: Option<String>,
-    /// Records that were passed over because they are not what they were.
+    /// The number of records that were skipped because they have been altered.
     damaged: u32,
 }
 
@@ -82,7 +83,8 @@ impl From<ArchiveQuery> for Question {
     }
 }
 
-/// Refuses who has not the right. It is not given to what is kept in some device.
+/// Returns a searcher if the caller has the right to search the archive. App passwords never have
+/// that right, because they are stored on devices.
 pub(crate) fn searcher(
     context: &Context,
     caller: &Caller,
@@ -109,7 +111,7 @@ fn download(kind: &str, name: &str, body: Body) -> Response {
     (headers, body).into_response()
 }
 
-/// Searches the archive. Each search is in the audit log.
+/// Searches the archive. Every search is recorded in the audit log.
 #[utoipa::path(get, path = "/archive/messages", tag = "archive", params(ArchiveQuery, ArchivePage, InTheName),
     responses((status = 200, body = ArchiveFound)))]
 pub(crate) async fn search_archive(
@@ -125,7 +127,7 @@ pub(crate) async fn search_archive(
     Ok(Json(ArchiveFound { items: found.messages, next: found.next, damaged: found.damaged }))
 }
 
-/// Envelope and text of an archived message. That it was read is in the audit log.
+/// Returns the envelope and text of an archived message. The access is recorded in the audit log.
 #[utoipa::path(get, path = "/archive/messages/{id}", tag = "archive", params(("id" = String, Path), InTheName),
     responses((status = 200, body = OpenedMessage)))]
 pub(crate) async fn open_archived(
@@ -139,7 +141,8 @@ pub(crate) async fn open_archived(
     opened.map(Json).map_err(|error| Problem::internal(&error))
 }
 
-/// An archived message as it was accepted. That it was read is in the audit log.
+/// Downloads an archived message exactly as it was accepted. The access is recorded in the audit
+/// log.
 #[utoipa::path(get, path = "/archive/messages/{id}/file", tag = "archive", params(("id" = String, Path), InTheName),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 pub(crate) async fn take_archived(
@@ -152,7 +155,8 @@ pub(crate) async fn take_archived(
     Ok(download("application/octet-stream", &format!("{}.eml", envelope.id), message.into()))
 }
 
-/// All that a search finds, with envelopes and hashes. The audit log gets the question first, and at the end the fingerprint.
+/// Exports all results of a search, with envelopes and hashes. The audit log records the query
+/// first and the fingerprint at the end.
 #[utoipa::path(get, path = "/archive/export", tag = "archive", params(ArchiveQuery, InTheName),
     responses((status = 200, body = Vec<u8>, content_type = "application/zip")))]
 pub(crate) async fn export_archive(

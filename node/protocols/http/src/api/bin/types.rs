@@ -1,4 +1,5 @@
-//! What is asked and answered about bins and trails. Times are milliseconds since the Unix epoch.
+//! Request and response types for recoverable items and the mailbox audit log. Times are in
+//! milliseconds since the Unix epoch.
 
 use posthouse_store::{Action, BinFolder, FolderUse, Origin, Taken, Trace};
 use serde::{Deserialize, Serialize};
@@ -8,28 +9,29 @@ const fn default_limit() -> u32 {
     100
 }
 
-/// Which items of a bin.
+/// The recoverable items to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct BinQuery {
-    /// Only those with this in subject, sender or Message-ID, or in the text of an event or a contact; without case.
+    /// Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
+    /// ignoring case.
     #[serde(default)]
     pub(super) search: String,
-    /// Only from the folder with this name or title, and from deleted ones below it.
+    /// Matches items from the folder with this name or title, and from its deleted subfolders.
     pub(super) folder: Option<String>,
-    /// Only what was deleted then or later.
+    /// Matches items deleted at or after this time.
     pub(super) since: Option<u64>,
-    /// Also drafts that newer ones have replaced, and events or contacts that are in another folder now.
+    /// Includes superseded drafts, and events or contacts that are now in another folder.
     #[serde(default)]
     pub(super) replaced: bool,
-    /// `next` of the page before.
+    /// The `next` value of the previous page.
     pub(super) after: Option<String>,
-    /// At most so many, up to 1000.
+    /// The maximum number of items, up to 1000.
     #[serde(default = "default_limit")]
     pub(super) limit: u32,
 }
 
-/// What a folder has.
+/// The kind of items in a folder.
 #[derive(Clone, Copy, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum BinKind {
@@ -45,16 +47,16 @@ pub(crate) enum BinKind {
     Contacts,
 }
 
-/// The folder that something was deleted from.
+/// The folder from which an item was deleted.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinOrigin {
-    /// For `folder` in a search or a recovery.
+    /// The value to pass as `folder` in a search or a recovery.
     name: String,
-    /// What people call it.
+    /// The display name.
     title: String,
-    /// What it has.
+    /// The kind of items in the folder.
     kind: BinKind,
-    /// It was deleted itself, and is made anew when something comes back.
+    /// Whether the folder itself was deleted. It is recreated when an item is recovered.
     gone: bool,
 }
 
@@ -71,54 +73,54 @@ impl From<Origin> for BinOrigin {
     }
 }
 
-/// Something that was deleted.
+/// A recoverable item.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinItem {
-    /// For `items` in a recovery.
+    /// The value to pass in `items` in a recovery.
     pub(super) id: String,
-    /// Where it was.
+    /// The folder from which the item was deleted.
     pub(super) folder: BinOrigin,
     /// Subject of a message, title of an event, name of a contact.
     pub(super) subject: String,
-    /// Of a message.
+    /// The sender, for a message.
     pub(super) sender: String,
-    /// Of a message.
+    /// The Message-ID, for a message.
     pub(super) message_id: String,
-    /// When a message came, or an object was stored last.
+    /// When the message was received, or the object was last stored.
     pub(super) received: u64,
-    /// In bytes.
+    /// The size in bytes.
     pub(super) size: u32,
-    /// When it was deleted.
+    /// When the item was deleted.
     pub(super) deleted: u64,
-    /// By whom: an address, or what the server did by itself.
+    /// The actor who deleted the item: an address, or the name of an automatic task.
     pub(super) deleted_by: String,
-    /// When its time is over.
+    /// When the item expires.
     pub(super) until: u64,
-    /// There is something newer in its place.
+    /// Whether a newer version has replaced the item.
     pub(super) replaced: bool,
 }
 
-/// A page of a bin, what was deleted last first.
+/// A page of recoverable items, most recently deleted first.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinItemList {
-    /// A search may give few or none and still go on.
+    /// The items. A search can return a short or empty page and still have more results.
     pub(super) items: Vec<BinItem>,
-    /// There may be more: ask with this as `after`.
+    /// The value to pass as `after` if there may be more items.
     pub(super) next: Option<String>,
-    /// For how many days things are kept; 0: not at all.
+    /// The retention period in days; 0 if deleted items are not kept.
     pub(super) days: u32,
 }
 
-/// What a bin has of one folder.
+/// The recoverable items of one folder.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinFolderView {
     /// The folder.
     folder: BinOrigin,
-    /// How many items.
+    /// The number of items.
     items: u64,
-    /// Their size.
+    /// The total size of the items.
     bytes: u64,
-    /// When the last one was deleted.
+    /// When the latest item was deleted.
     deleted: u64,
 }
 
@@ -128,43 +130,46 @@ impl From<BinFolder> for BinFolderView {
     }
 }
 
-/// The folders that a bin has something of, by name.
+/// The folders that have recoverable items, sorted by name.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinFolderList {
     /// The folders.
     pub(super) items: Vec<BinFolderView>,
-    /// For how many days things are kept; 0: not at all.
+    /// The retention period in days; 0 if deleted items are not kept.
     pub(super) days: u32,
 }
 
-/// Which items: those of which all that is given is true. One of `items`, `folder`, `since` and `all` is needed.
+/// Selects the items that match all given criteria. At least one of `items`, `folder`, `since` and
+/// `all` is required.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BinChoice {
-    /// These ids, up to 1000. What is in the bin no more is passed over.
+    /// Up to 1000 item IDs. Items that are not recoverable any more are skipped.
     pub(super) items: Option<Vec<String>>,
-    /// From the folder with this name or title, and from deleted ones below it.
+    /// Selects items from the folder with this name or title, and from its deleted subfolders.
     pub(super) folder: Option<String>,
-    /// Deleted then or later.
+    /// Selects items deleted at or after this time.
     pub(super) since: Option<u64>,
-    /// Everything.
+    /// Selects all items.
     #[serde(default)]
     pub(super) all: bool,
-    /// For a recovery: not where they were. Messages go into the folder of this name, which is made if need be; events and contacts
-    /// into the calendar or address book with this title, if there is one.
+    /// An alternative destination for a recovery. Messages go to the folder with this name, which
+    /// is created if necessary. Events and contacts go to the calendar or address book with this
+    /// title, if it exists.
     pub(super) to: Option<String>,
 }
 
-/// What has left a bin.
+/// The result of recovering or erasing items.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BinOutcome {
-    /// How many items.
+    /// The number of items recovered or erased.
     items: u64,
-    /// The folders that they are in now, up to 20.
+    /// Up to 20 of the folders that now contain the items.
     folders: Vec<String>,
-    /// Events or contacts that stay in the bin: their folder has another version by now. They can go `to` another one.
+    /// The number of events or contacts that were not recovered because their folder has another
+    /// version. Use `to` to recover them into a different folder.
     in_the_way: u64,
-    /// There are too many for one request: send the same again.
+    /// Whether items remain. If so, repeat the request.
     more: bool,
 }
 
@@ -174,68 +179,68 @@ impl From<Taken> for BinOutcome {
     }
 }
 
-/// Which lines of a trail.
+/// The mailbox audit log entries to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TrailQuery {
-    /// Only those with this in subject, sender, Message-ID, folders, who or client; without case.
+    /// Matches the subject, sender, Message-ID, folders, actor or client, ignoring case.
     #[serde(default)]
     pub(super) search: String,
-    /// Only from then on.
+    /// Matches entries at or after this time.
     pub(super) since: Option<u64>,
-    /// `next` of the page before.
+    /// The `next` value of the previous page.
     pub(super) after: Option<u64>,
-    /// At most so many, up to 1000.
+    /// The maximum number of entries, up to 1000.
     #[serde(default = "default_limit")]
     pub(super) limit: u32,
 }
 
-/// What was done.
+/// An action in the mailbox audit log.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TrailAction {
-    /// A message went to another folder.
+    /// A message was moved to another folder.
     Moved,
     /// A message was deleted.
     Deleted,
-    /// A draft was deleted for a newer one, or when it was sent.
+    /// A draft was deleted because it was superseded or sent.
     Replaced,
-    /// A message came back from the bin.
+    /// A deleted message was recovered.
     Recovered,
-    /// A folder got another name or place.
+    /// A folder was renamed or moved.
     FolderMoved,
     /// A folder, a calendar or an address book was deleted.
     FolderDeleted,
-    /// Items of a folder were erased from the bin.
+    /// Recoverable items of a folder were erased.
     Erased,
 }
 
-/// Who moved or deleted something.
+/// An entry in the mailbox audit log.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TrailLine {
-    /// When.
+    /// The time of the action.
     at: u64,
-    /// An address, or what the server did by itself.
+    /// The actor: an address, or the name of an automatic task.
     who: String,
     /// `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty for the server.
     protocol: String,
-    /// What the program calls itself, if it does.
+    /// The name that the client reported, if any.
     program: String,
-    /// Where it was in the network.
+    /// The client's IP address.
     address: String,
-    /// What.
+    /// The action.
     action: TrailAction,
-    /// From which folder.
+    /// The source folder.
     from: String,
-    /// To which one.
+    /// The destination folder.
     to: Option<String>,
-    /// How many items: 1 for a message.
+    /// The number of items; 1 for a message.
     items: u64,
-    /// Of a message.
+    /// The subject, for a message.
     subject: String,
-    /// Of a message.
+    /// The sender, for a message.
     sender: String,
-    /// Of a message.
+    /// The Message-ID, for a message.
     message_id: String,
 }
 
@@ -267,11 +272,11 @@ impl From<Trace> for TrailLine {
     }
 }
 
-/// Lines of the last 30 days, the last one first.
+/// Mailbox audit log entries of the last 30 days, newest first.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TrailList {
-    /// The lines.
+    /// The entries.
     pub(super) items: Vec<TrailLine>,
-    /// There are more: ask with this as `after`.
+    /// The value to pass as `after` if there are more entries.
     pub(super) next: Option<u64>,
 }

@@ -1,4 +1,5 @@
-//! Looking into a bin or a trail, and taking things out, for the owner or for an administrator.
+//! Lists, recovers and erases recoverable items and reads the mailbox audit log, for the owner or
+//! an administrator.
 
 use std::time::Duration;
 
@@ -24,11 +25,11 @@ use crate::{
     validate,
 };
 
-/// For how long one request takes things out; whoever asks learns whether there is more.
+/// How long one request spends recovering or erasing items. The response says whether more remain.
 const TIME: Duration = Duration::from_secs(5);
-/// Objects whose titles are read at the same time.
+/// The number of objects whose titles are read concurrently.
 const READS: usize = 8;
-/// Most bytes of an object that is read for its title.
+/// The size of the largest object that is read to get its title.
 const TITLED: u32 = 1 << 20;
 
 impl From<BinError> for Problem {
@@ -49,16 +50,17 @@ impl From<BinError> for Problem {
     }
 }
 
-/// The bin that is asked for.
+/// Authorised access to the recoverable items of one mailbox.
 pub(super) struct Bin<'a> {
     context: &'a Context,
     mailbox: MailboxId,
-    /// The administrator who asks, and whose it is in words; `None`: the owner does.
+    /// The calling administrator and the name of the mailbox, or `None` if the caller is the owner.
     administered: Option<(&'a Caller, String)>,
 }
 
 impl<'a> Bin<'a> {
-    /// The caller's own. It shows mail, so it is open only to those who could open the webmail.
+    /// Opens the caller's own recoverable items. They expose mail, so the caller must also be
+    /// allowed to use webmail.
     pub(super) fn own(context: &'a Context, caller: &Caller, peer: &Peer) -> Result<Self, Problem> {
         let account = caller.account.as_ref();
         let id = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?.id;
@@ -73,7 +75,8 @@ impl<'a> Bin<'a> {
         Ok(Self { context, mailbox: MailboxId(id.0), administered: None })
     }
 
-    /// That of a user, of a room, or of a removed user whose mailbox was kept; not of somebody above the administrator.
+    /// Opens the recoverable items of a user, a room or a retained mailbox. Fails if the owner has
+    /// higher rights than the caller.
     pub(super) fn of(context: &'a Context, caller: &'a Caller, id: Uuid) -> Result<Self, Problem> {
         let (directory, owner) = (&context.directory, AccountId(id));
         let whose = match (directory.account(owner), directory.kept_mailbox(owner)) {
@@ -87,7 +90,8 @@ impl<'a> Bin<'a> {
         Ok(Self { context, mailbox: MailboxId(id), administered: Some((caller, whose)) })
     }
 
-    /// What an administrator is about to do stands in the audit log first: nobody does it unnoticed.
+    /// Records an administrator's action in the audit log before it is carried out, so that no
+    /// access goes unrecorded.
     async fn note(&self, what: &str) -> Result<(), Problem> {
         if self.context.stores.level() < Request::BIN_LEVEL {
             return Err(BinError::TooEarly.into());
@@ -132,7 +136,7 @@ impl<'a> Bin<'a> {
         }
     }
 
-    /// Of an object: stores do not read them.
+    /// Parses an event or contact to get its title, because stores do not parse objects.
     async fn title(&self, item: &Binned) -> Option<String> {
         if item.from.purpose.is_mail() || item.size > TITLED {
             return None;
@@ -204,7 +208,8 @@ fn searched(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!(", searching for {text:?}") }
 }
 
-/// The name of a folder, as it is: spaces at its ends count.
+/// Validates a folder name without trimming it, because leading and trailing spaces are
+/// significant.
 fn name(field: &str, name: Option<String>) -> Result<Option<String>, Problem> {
     let is_fit = |name: &String| name.len() <= 2000 && !name.contains(char::is_control);
     match name.as_ref().is_none_or(is_fit) {

@@ -1,20 +1,20 @@
-//! Where programs find a calendar or an address book: the paths of CalDAV and CardDAV.
+//! The CalDAV and CardDAV URLs of calendars and address books.
 
 use posthouse_directory::AccountId;
 use posthouse_store::{FolderId, FolderUse};
 
-/// The address of a folder in the home of whoever sees it.
+/// Returns the URL of a folder in the home collection of `viewer`.
 pub(super) fn address(host: &str, purpose: FolderUse, viewer: AccountId, slug: &str) -> String {
     let shelf = if purpose == FolderUse::Contacts { "card" } else { "cal" };
     format!("https://{host}/dav/{shelf}/{}/{}/", viewer.0, encoded(slug))
 }
 
-/// Last part of the path of somebody else's folder.
+/// Returns the last path segment of a folder that another account has shared.
 pub(super) fn shared(folder: FolderId) -> String {
     format!("shared-{}", folder.0)
 }
 
-/// Everything but what no program ever changes.
+/// Percent-encodes every byte except the unreserved characters, which no client rewrites.
 fn encoded(part: &str) -> String {
     let encode = |byte: u8| match byte {
         b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {

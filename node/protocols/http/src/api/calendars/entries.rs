@@ -1,4 +1,4 @@
-//! What is in a file of events, tasks, notes or contacts, each as it is stored.
+//! Splits an iCalendar or vCard file into the objects that are stored.
 
 use std::collections::HashMap;
 
@@ -8,10 +8,11 @@ use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
 use super::CalendarKind;
 use crate::Problem;
 
-/// Most events, tasks, notes and contacts of a file.
+/// The maximum number of events, tasks, notes or contacts in one file.
 pub(super) const MAX_ENTRIES: usize = 20_000;
 
-/// Reads a file for a folder. Takes a while for a large one. `tld`: a hint at its language.
+/// Parses a file for import into `folder`, which is slow for a large file. `tld` is a hint for
+/// detecting the charset.
 pub(super) fn entries(
     folder: &ObjectFolder,
     file: &[u8],
@@ -30,7 +31,7 @@ pub(super) fn entries(
         _ => objects(file, MAX_ENTRIES),
     };
     let mut unfit = Vec::new();
-    // by UID: some exports have the same contact in several groups
+    // Deduplicate by UID, because some exports list the same contact in several groups.
     let mut places: HashMap<String, usize> = HashMap::new();
     let mut entries: Vec<Entry> = Vec::new();
     for one in all.map_err(unreadable)? {

@@ -1,4 +1,4 @@
-//! A calendar or an address book as one file, to take along.
+//! Exports a calendar or an address book as a single file.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::{home::Home, name_of};
 use crate::{Caller, Context, Problem, problem::At};
 
-/// Most bytes of objects that are put together: a busy calendar of ten years has 11 MB.
+/// The maximum total size of the exported objects. Ten years of a busy calendar take 11 MB.
 const MAX_EXPORT: u64 = 200 << 20;
 
 async fn export(context: &Context, home: &Home, folder: u64) -> Result<Response, Problem> {
@@ -26,7 +26,7 @@ async fn export(context: &Context, home: &Home, folder: u64) -> Result<Response,
             .remedy("Take it along with a program that knows CalDAV and CardDAV."));
     }
     let name = name_of(&folder);
-    // first, so that nobody reads it unnoticed
+    // Write the audit entry first, so that no export goes unrecorded.
     home.note(context, format!("exported {name}")).await?;
     let mut texts = Vec::new();
     home.objects(context, &folder, (Which::All, true), |object| texts.extend(object.content))
@@ -56,7 +56,7 @@ fn headers(kind: &'static str, name: &str) -> [(HeaderName, String); 2] {
     [(header::CONTENT_TYPE, kind.to_owned()), (header::CONTENT_DISPOSITION, disposition)]
 }
 
-/// A calendar (`.ics`) or an address book (`.vcf`) of the caller as one file.
+/// Exports one of the caller's calendars (`.ics`) or address books (`.vcf`) as a single file.
 #[utoipa::path(get, path = "/session/calendars/{calendar}/export", tag = "session",
     params(("calendar" = u64, Path)),
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]
@@ -68,7 +68,8 @@ pub(crate) async fn export_own_calendar(
     export(&context, &Home::own(&context, &caller)?, calendar).await
 }
 
-/// A calendar (`.ics`) or an address book (`.vcf`) of a user as one file. The audit log says who took it.
+/// Exports a user's calendar (`.ics`) or address book (`.vcf`) as a single file. The export is
+/// recorded in the audit log.
 #[utoipa::path(get, path = "/users/{id}/calendars/{calendar}/export", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]

@@ -1,4 +1,5 @@
-//! Takes in files of events, tasks, notes and contacts. Nobody is told of meetings in them, and a file may come again.
+//! Imports iCalendar and vCard files. No invitations are sent, and importing the same file again is
+//! safe.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -19,41 +20,41 @@ use uuid::Uuid;
 use super::{entries::entries, home::Home, name_of};
 use crate::{Caller, Context, Problem, problem::At};
 
-/// Largest file in bytes.
 pub(crate) const MAX_IMPORT: usize = 50 << 20;
 const _: () = assert!(MAX_IMPORT <= files::MAX_FILE, "a file that is taken must be read");
-/// Most reasons in an answer.
+/// The maximum number of rejection reasons in a response.
 const MAX_REASONS: usize = 20;
-/// So many are stored at a time: they share the syncs of the disk.
+/// The number of objects that are stored concurrently, so that they share disk syncs.
 const AT_ONCE: usize = 64;
-/// Files that are read at a time: a large one takes many times its size of memory until it is read.
+/// Limits how many files are parsed concurrently. Parsing takes many times a file's size in memory.
 static READING: Semaphore = Semaphore::const_new(1);
-/// What is not stored by then is left to the next time: browsers wait two minutes, and the file takes a part of them.
+/// Entries that are not stored within this time are left for the next import. Browsers wait two
+/// minutes, and the upload takes part of that.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Something in a file that was not taken.
+/// An entry that was not imported.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NotImported {
-    /// Its subject, or the name of the contact; may be empty.
+    /// The subject or the contact's name; may be empty.
     what: String,
-    /// Why.
+    /// The reason why the entry was rejected.
     why: String,
 }
 
-/// What became of a file.
+/// The result of an import.
 #[derive(Default, Serialize, ToSchema)]
 pub(crate) struct CalendarImport {
-    /// Events, tasks, notes or contacts that were not there.
+    /// The number of events, tasks, notes or contacts that were added.
     new: usize,
-    /// Those that were there, and are newer in the file.
+    /// The number of existing entries that were replaced by a newer version.
     changed: usize,
-    /// Those that were there and stayed as they are.
+    /// The number of existing entries that were left unchanged.
     same: usize,
-    /// Those that were not taken.
+    /// The number of entries that were rejected.
     refused: usize,
-    /// Why not, for the first 20 of them.
+    /// The reasons for the first 20 rejections.
     reasons: Vec<NotImported>,
-    /// Those that there was no time for: import the file again, and it goes on from there.
+    /// The number of entries that remained when time ran out. Import the file again to continue.
     left: usize,
 }
 
@@ -66,14 +67,13 @@ impl CalendarImport {
     }
 }
 
-/// An object that is there already.
+/// A stored object with the same UID as an imported entry.
 struct There {
     name: String,
     only: Only,
     revised: Revision,
 }
 
-/// What became of one entry.
 enum Became {
     New,
     Changed,
@@ -81,13 +81,13 @@ enum Became {
     Left,
 }
 
-/// Where entries go.
+/// The folder into which entries are imported.
 #[derive(Clone)]
 struct Target {
     stores: Stores,
     mailbox: MailboxId,
     folder: FolderId,
-    /// How names of objects end.
+    /// The file extension of object names.
     ending: &'static str,
     until: Instant,
 }
@@ -123,7 +123,7 @@ fn reason(refusal: &Refusal) -> String {
     }
 }
 
-/// What of the entries has to be stored. Counts the others.
+/// Returns the entries that must be stored, and counts the others as unchanged.
 async fn plan(
     context: &Context,
     home: &Home,
@@ -159,7 +159,7 @@ async fn plan(
                 Some(there) if entry.revised.is_none_or(|revised| revised <= there.revised) => {
                     found.same += 1;
                 }
-                // one that went meanwhile is new again
+                // An object that was deleted in the meantime is imported as new.
                 there => steps.push((entry, there)),
             }
         }
@@ -207,8 +207,9 @@ async fn import(
     Ok(Json(found))
 }
 
-/// Takes a file into a calendar (`.ics`) or an address book (`.vcf`) of the caller: 50 MB and 20,000 entries at most. What is there by
-/// its UID is replaced only if the file has a newer version. Nobody is invited.
+/// Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
+/// address books (`.vcf`). An entry with the same UID is replaced only by a newer version. No
+/// invitations are sent.
 #[utoipa::path(post, path = "/session/calendars/{calendar}/import", tag = "session",
     params(("calendar" = u64, Path)),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
@@ -222,8 +223,9 @@ pub(crate) async fn import_own_calendar(
     import(&context, &Home::own(&context, &caller)?, calendar, file).await
 }
 
-/// Takes a file into a calendar (`.ics`) or an address book (`.vcf`) of a user: 50 MB and 20,000 entries at most. What is there by its
-/// UID is replaced only if the file has a newer version. Nobody is invited.
+/// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
+/// (`.vcf`). An entry with the same UID is replaced only by a newer version. No invitations are
+/// sent.
 #[utoipa::path(post, path = "/users/{id}/calendars/{calendar}/import", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),

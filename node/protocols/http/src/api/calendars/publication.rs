@@ -1,4 +1,4 @@
-//! Calendars at an address that needs no sign-on, and that can be taken back.
+//! Publishes calendars at a revocable URL that requires no authentication.
 
 use std::sync::Arc;
 
@@ -12,20 +12,21 @@ use uuid::Uuid;
 use super::{home::Home, name_of};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// How a calendar is published.
+/// The publication settings of a calendar.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct PublicationView {
-    /// Whoever knows it reads the calendar. Missing in the lists of administrators.
+    /// The URL, which gives read access to anyone who knows it. It is omitted when an administrator
+    /// lists calendars.
     address: Option<String>,
-    /// Only when its events take place.
+    /// Whether only free/busy information is published.
     busy_only: bool,
 }
 
-/// How a calendar is to be published.
+/// The publication settings to apply to a calendar.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PublicationInput {
-    /// Only when its events take place.
+    /// Whether only free/busy information is published.
     busy_only: bool,
 }
 
@@ -36,7 +37,8 @@ impl PublicationView {
         Self { address, busy_only: publication.busy_only }
     }
 
-    /// For a list. Who only looks at accounts is not to read calendars unnoticed.
+    /// Builds the view for a listing. The URL is hidden from administrators, who could otherwise
+    /// read the calendar without an audit entry.
     pub(super) fn listed(context: &Context, home: &Home, folder: u64) -> Option<Self> {
         let publication = context.directory.publication(home.owner.id, folder)?;
         let view = Self::of(context, home, folder, &publication);
@@ -70,7 +72,7 @@ async fn withdraw(context: &Context, home: &Home, id: u64) -> Result<StatusCode,
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Publishes a calendar of the caller, or changes what it shows. An address that it has stays.
+/// Publishes one of the caller's calendars, or changes what is published. An existing URL is kept.
 #[utoipa::path(put, path = "/session/calendars/{calendar}/publication", tag = "session",
     params(("calendar" = u64, Path)), request_body = PublicationInput,
     responses((status = 200, body = PublicationView)))]
@@ -83,7 +85,7 @@ pub(crate) async fn publish_own_calendar(
     publish(&context, &Home::own(&context, &caller)?, calendar, input).await
 }
 
-/// Takes the address of a calendar of the caller back, for good.
+/// Permanently revokes the public URL of one of the caller's calendars.
 #[utoipa::path(delete, path = "/session/calendars/{calendar}/publication", tag = "session",
     params(("calendar" = u64, Path)), responses((status = 204, description = "Not published any more")))]
 pub(crate) async fn withdraw_own_calendar(
@@ -94,7 +96,8 @@ pub(crate) async fn withdraw_own_calendar(
     withdraw(&context, &Home::own(&context, &caller)?, calendar).await
 }
 
-/// Publishes a calendar of a user, or changes what it shows. An address that it has stays. The audit log says who was told it.
+/// Publishes a user's calendar, or changes what is published. An existing URL is kept. The audit
+/// log records who obtained the URL.
 #[utoipa::path(put, path = "/users/{id}/calendars/{calendar}/publication", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = PublicationInput,
     responses((status = 200, body = PublicationView)))]
@@ -107,7 +110,7 @@ pub(crate) async fn publish_user_calendar(
     publish(&context, &Home::to_change(&context, &caller, id)?, calendar, input).await
 }
 
-/// Takes the address of a user's calendar back, for good.
+/// Permanently revokes the public URL of a user's calendar.
 #[utoipa::path(delete, path = "/users/{id}/calendars/{calendar}/publication", tag = "users",
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 204, description = "Not published any more")))]

@@ -1,13 +1,14 @@
-//! Names of columns, as people write them and as the exports of other mail servers have them.
+//! Recognises column titles, both hand-written ones and those in the exports of other mail servers.
 
-/// What a column means.
+/// The meaning of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Column {
-    /// A name to sign on with, by a title that means nothing else.
+    /// A login name, under an unambiguous title.
     Login,
-    /// The same in exports of other servers and in other languages. Where tables have `Name` for it they have this for something else.
+    /// A login name, under a title from another server's export or another language. In a table
+    /// that has login names under `Name`, this column holds something else.
     ForeignLogin,
-    /// A name to sign on with, or how somebody is called where there is another column for that.
+    /// A login name, or the person's name if another column holds the login name.
     Name,
     Password,
     FullName,
@@ -22,7 +23,7 @@ use Column::{
     Addresses, Description, ForeignLogin, FullName, Groups, Login, Name, Password, Person,
 };
 
-/// Titles in lower case, with letters and digits only.
+/// The recognised titles, in lower case and with only letters and digits.
 const KNOWN: &[(Column, &[&str])] = &[
     (Name, &["name"]),
     (Login, &["login", "loginname", "username", "uid", "samaccountname"]),
@@ -253,21 +254,22 @@ const KNOWN: &[(Column, &[&str])] = &[
     ),
 ];
 
-/// A title as it is compared.
+/// Normalises a title for comparison.
 pub(super) fn plain(title: &str) -> String {
     let without = title.split(['[', '(']).next().unwrap_or_default();
     without.chars().filter(|c| c.is_alphanumeric()).collect::<String>().to_lowercase()
 }
 
 impl Column {
-    /// Case, blanks, signs, and remarks in brackets such as `[Required]` do not matter.
+    /// Identifies a column. Case, spaces, punctuation and bracketed remarks such as `[Required]`
+    /// are ignored.
     pub(super) fn named(title: &str) -> Self {
         let plain = plain(title);
         let known = KNOWN.iter().find(|(_, titles)| titles.contains(&plain.as_str()));
         known.map_or(Self::Unknown, |(column, _)| *column)
     }
 
-    /// The field of the API that it fills.
+    /// Returns the API field that the column fills.
     pub(super) const fn field(self) -> &'static str {
         match self {
             Self::Login | Self::ForeignLogin | Self::Name => "name",

@@ -1,26 +1,27 @@
-//! Comma-separated values as office programs write them (RFC 4180, and with other separators).
+//! Parses and writes CSV as spreadsheet applications do: RFC 4180, but also with other separators.
 
 use std::borrow::Cow;
 
 use posthouse_import::spreadsheet::escape_formulas;
 
-/// Most records of one file.
+/// The maximum number of records in a file.
 const MAX_RECORDS: usize = 20_000;
-/// Most fields of one record; exports of mail servers have hundreds of columns.
+/// The maximum number of fields in a record. Exports of mail servers have hundreds of columns.
 const MAX_FIELDS: usize = 512;
-/// What divides fields, the most usual first.
+/// The field separators, most common first.
 pub(super) const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
 
-/// One record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Its row as a spreadsheet counts it, from 1: empty ones count, and a cell of several lines is in one row.
+    /// The 1-based spreadsheet row number. Empty rows count, and a multi-line cell occupies one
+    /// row.
     pub(super) line: usize,
-    /// Its fields, trimmed.
+    /// The trimmed fields.
     pub(super) fields: Vec<String>,
 }
 
-/// The text with line feeds only, and the separator that a first line `sep=;` names, which spreadsheets do not show.
+/// Converts line endings to line feeds and strips a leading `sep=;` line, which spreadsheets hide.
+/// Returns the text and the separator that the line declares.
 pub(super) fn plain(text: &str) -> (Cow<'_, str>, Option<char>) {
     let text = text.trim_start_matches('\u{feff}');
     let mut text = match text.contains('\r') {
@@ -37,7 +38,8 @@ pub(super) fn plain(text: &str) -> (Cow<'_, str>, Option<char>) {
     (text, separator)
 }
 
-/// Takes a [`plain`] text apart, up to `most` records. Empty lines are passed over. The error is for an administrator.
+/// Parses up to `max_records` records from the output of [`normalise`], skipping empty rows. The
+/// error message is meant for an administrator.
 pub(super) fn parse(text: &str, separator: char, most: usize) -> Result<Vec<Record>, String> {
     if text.contains('\0') {
         return Err("this is no text file: save the table as CSV".into());
@@ -58,7 +60,7 @@ pub(super) fn parse(text: &str, separator: char, most: usize) -> Result<Vec<Reco
     Ok(records)
 }
 
-/// The fields of the first record, and what is behind it.
+/// Returns the fields of the first record and the remaining text.
 fn record(text: &str, separator: char) -> Result<(Vec<String>, &str), String> {
     let (mut fields, mut rest) = (Vec::new(), text);
     loop {
@@ -74,7 +76,8 @@ fn record(text: &str, separator: char) -> Result<(Vec<String>, &str), String> {
     }
 }
 
-/// The first field, and what is behind it: a separator, a line feed, or nothing.
+/// Returns the first field and the remaining text, which is empty or starts with a separator or a
+/// line feed.
 fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
     let ends = [separator, '\n'];
     let start = text.trim_start_matches(|c: char| c.is_whitespace() && !ends.contains(&c));
@@ -101,7 +104,8 @@ fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
     }
 }
 
-/// A field in marks that an office program made typographic, if they are around all of it.
+/// Parses a field that is entirely enclosed in typographic quotation marks, which office
+/// applications substitute.
 fn typographic(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.strip_prefix(['“', '„', '”'])?;
     let line = inner.split('\n').next().unwrap_or_default();
@@ -177,7 +181,7 @@ mod tests {
                     let length = random.random_range(0..8);
                     let letters =
                         (0..length).filter_map(|_| b"ab1';,|\t\"\n .=".choose(&mut random));
-                    // a row without any text is none
+                    // The prefix keeps rows non-empty, because empty rows are skipped.
                     let field = format!("ü{}", letters.map(|b| char::from(*b)).collect::<String>());
                     let is_plain = !field.contains([separator, '"', '\n']);
                     text += &match is_plain && random.random() {
@@ -192,7 +196,7 @@ mod tests {
                 table.push(fields);
             }
             assert_eq!(self::fields(&text, separator), table, "{text:?}");
-            // whatever is left of it is read or refused
+            // Truncated or corrupted input must be parsed or rejected without a panic.
             let cut = text.floor_char_boundary(random.random_range(0..text.len()));
             let broken = text[..cut].replacen('"', "“", random.random_range(0..3));
             let _ = parse(&plain(&broken).0, separator, usize::MAX);

@@ -1,4 +1,4 @@
-//! Users and members of groups as a table, which can be imported elsewhere.
+//! Exports all users, or the members of a group, as a table that can be imported elsewhere.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -14,26 +14,27 @@ use super::{
 };
 use crate::{Caller, Context, Problem, api::accounts, problem::Params};
 
-/// Whose users.
+/// The users to export.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Exported {
-    /// Only of this domain.
+    /// Exports only the users of this domain.
     domain: Option<Uuid>,
-    /// Only members of this group, those of groups in it included.
+    /// Exports only the members of this group, including nested members.
     group: Option<Uuid>,
 }
 
 /// Users as a table.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct UserTable {
-    /// CSV with a first line that names the columns; for `POST /users/import` and office programs. Without passwords.
+    /// CSV with a header line, for `POST /users/import` and spreadsheet applications. It contains
+    /// no passwords.
     table: String,
-    /// Users in it.
+    /// The number of users in the table.
     users: usize,
 }
 
-/// All users that the caller sees as a table.
+/// Exports the users that are visible to the caller as a table.
 #[utoipa::path(get, path = "/users/export", tag = "users", params(Exported),
     responses((status = 200, body = UserTable)))]
 pub(crate) async fn export_users(
@@ -51,7 +52,7 @@ pub(crate) async fn export_users(
     Ok(Json(made.await.map_err(|error| Problem::internal(&error.to_string()))?))
 }
 
-/// Takes a while where there are many users.
+/// Builds the table, which is slow when there are many users.
 fn table(
     context: &Context,
     caller: &Caller,
@@ -82,7 +83,7 @@ fn table(
     UserTable { table, users }
 }
 
-/// Names of the groups that somebody stands in himself: by those in turn he gets into others.
+/// Returns the names of each account's direct groups. Nested memberships follow from these.
 fn groups_by_member(context: &Context, caller: &Caller) -> HashMap<AccountId, Vec<String>> {
     let mut found: HashMap<AccountId, Vec<String>> = HashMap::new();
     let mut offset = 0;

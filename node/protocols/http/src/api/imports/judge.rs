@@ -1,4 +1,5 @@
-//! What becomes of a line. Looking and making go through the same checks, so that what is called new can be made.
+//! Validates and imports user rows. Both use the same checks, so that a row that is reported as new
+//! can be imported.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,7 +15,7 @@ use crate::{
     api::users::{self, Joins, UserInput},
 };
 
-/// Looks at the lines of a table in their order.
+/// Processes the user rows of a table in order.
 pub(super) struct Judge<'a> {
     context: &'a Context,
     caller: &'a Caller,
@@ -23,15 +24,15 @@ pub(super) struct Judge<'a> {
     domain: DomainId,
     joins: Joins,
     names: HashSet<&'a str>,
-    /// Addresses of lines before, with the line.
+    /// The addresses of earlier rows, with their row numbers.
     addresses: HashMap<String, usize>,
 }
 
-/// Where a user is to be made.
+/// The domain and name under which a user is created.
 struct Place {
     domain: DomainId,
     name: String,
-    /// How the answer calls it.
+    /// The name as it appears in the response.
     shown: String,
 }
 
@@ -47,7 +48,8 @@ impl<'a> Judge<'a> {
         Self { context, caller, input, table, domain, joins, names, addresses }
     }
 
-    /// What would become of a line: its name, and why it is refused.
+    /// Validates a row without importing it. Returns its name, its state and the reason for any
+    /// rejection.
     pub(super) async fn look(&mut self, user: &'a User) -> (String, RowState, String) {
         let place = match self.place(user) {
             Ok(place) => place,
@@ -89,7 +91,7 @@ impl<'a> Judge<'a> {
         (place.shown, RowState::New, String::new())
     }
 
-    /// Makes the user of a line; the last is the password that was generated.
+    /// Creates the user of a row. The last value is the generated password, if any.
     pub(super) async fn make(&mut self, user: &User) -> (String, RowState, String, Option<String>) {
         let place = match self.place(user) {
             Ok(place) => place,
@@ -119,7 +121,7 @@ impl<'a> Judge<'a> {
         named.iter().any(|entry| entry.view().user().is_some())
     }
 
-    /// The domain and the name of a line, if what it says can be used at all.
+    /// Returns the domain and name of a row, or the reason why the row is unusable.
     fn place(&self, user: &User) -> Result<Place, String> {
         if let Some(problem) = &user.problem {
             return Err(problem.clone());
@@ -144,7 +146,7 @@ impl<'a> Judge<'a> {
         Ok(Place { domain, name: plain, shown })
     }
 
-    /// What a line says beside the name, as far as it can be blamed on a cell.
+    /// Validates the addresses and groups of a row, so that an error can name its column.
     fn check(&mut self, user: &User, place: &Place) -> Result<(), String> {
         for address in &user.addresses {
             self.check_address(address)?;
@@ -170,7 +172,7 @@ impl<'a> Judge<'a> {
                 "{column}: {address} is in no domain of ours: take it out, or make the domain first"
             ));
         }
-        // as for all accounts: who has the domain written out may have any local part
+        // As for all accounts, an address with an explicit domain may have any local part.
         let fits = match host {
             Some(_) => {
                 name::split(address).is_some_and(|(local, _)| local.len() <= name::MAX_LOCAL)
@@ -183,7 +185,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// A domain that the caller sees.
+    /// Looks up a domain that is visible to the caller.
     fn domain_named(&self, host: &str) -> Option<DomainId> {
         let found = self.context.directory.domain_named(&name::domain(host)?)?;
         self.caller.sees(found.id).then_some(found.id)
@@ -208,14 +210,14 @@ impl<'a> Judge<'a> {
         serde_json::from_value(body).map_err(|error| Problem::invalid("text", error.to_string()))
     }
 
-    /// The column that fills a field, as the table calls it.
+    /// Returns the title of the column that fills `field`.
     fn title(&self, field: &str) -> String {
-        // where no column is for names, they are taken from the addresses
+        // Without a name column, names are taken from the addresses.
         let other = || if field == "name" { self.table.title("addresses") } else { None };
         self.table.title(field).or_else(other).unwrap_or(field).to_owned()
     }
 
-    /// The column that an address comes from.
+    /// Returns the title of the column from which an address comes.
     fn column_of(&self, user: &User, address: &str) -> String {
         let local = address.split('@').next().unwrap_or_default();
         let is_it = |text: &String| {
@@ -229,7 +231,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// A refusal with its column and what to do.
+    /// Formats an error with its column and remedy.
     fn explain(&self, user: &User, problem: &Problem) -> String {
         let column = match (&problem.field, &problem.taken_address) {
             (Some(field), _) if field == "password" => "password".to_owned(),
@@ -243,7 +245,8 @@ impl<'a> Judge<'a> {
     }
 }
 
-/// `more`: signs that are good beside those of names.
+/// Formats the error for invalid characters. `extra` lists the characters that are allowed in
+/// addition to those of names.
 fn letters(text: &str, more: &str) -> String {
     format!(
         "{text} has other characters than letters from a to z, digits, . _ -{more} (or a dot at an end): write it with these"

@@ -1,4 +1,5 @@
-//! Groups and aliases of a file. They are made after its users, each after the groups that it has in it.
+//! Imports the groups and aliases of a file. They are created after the users, and each group after
+//! the groups that it contains.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,10 +15,10 @@ use crate::{
     },
 };
 
-/// Most levels of groups within groups that are put in order.
+/// The maximum nesting depth up to which groups are ordered.
 const MAX_DEPTH: usize = 20;
 
-/// Groups before those that have them as members, then aliases.
+/// Sorts groups before the groups that contain them, and aliases last.
 pub(super) fn in_order(mut lists: Vec<List>) -> Vec<List> {
     let mut places = HashMap::new();
     for (at, list) in lists.iter().enumerate().filter(|(_, list)| list.is_group) {
@@ -37,7 +38,8 @@ pub(super) fn in_order(mut lists: Vec<List>) -> Vec<List> {
     lists
 }
 
-/// Makes lists of the groups that the users of a table name and that are not there, in place of these names.
+/// Adds a list for each group that the users of a table name. The names of groups that do not exist
+/// are removed from the users, who become members of the list instead.
 pub(super) fn of_column(table: &mut Table, is_there: impl Fn(&str) -> bool) {
     let mut groups = std::collections::BTreeMap::<String, List>::new();
     for user in &mut table.users {
@@ -54,30 +56,31 @@ pub(super) fn of_column(table: &mut Table, is_there: impl Fn(&str) -> bool) {
             is_there(&name)
         });
     }
-    // numbered whether they are there or not: the numbers must outlast the making of some
+    // Existing groups are numbered too, so that row numbers stay stable after some groups have been
+    // created.
     let first = table.users.last().map_or(0, |user| user.line) + 1;
     table.lists.extend((first..).zip(groups.into_values()));
 }
 
-/// Looks at lists in their order.
+/// Processes the groups and aliases of a file in order.
 pub(super) struct Lists<'a> {
     pub(super) context: &'a Context,
     pub(super) caller: &'a Caller,
     pub(super) domain: DomainId,
-    /// Names and addresses of the lines before that can be made, and whether that can be a member of a group.
+    /// The names and addresses of earlier valid rows, and whether each can be a group member.
     pub(super) coming: HashMap<(DomainId, String), bool>,
 }
 
-/// Whom a member or a target means.
+/// What a group member or an alias target refers to.
 enum Meant {
     Account(AccountId),
     Coming,
-    /// Somebody outside, or an alias: mail can go there, but no group has it.
+    /// An external address or an alias. It can receive mail but cannot be a group member.
     Address,
 }
 
 impl Lists<'_> {
-    /// Domain and local part, if the domain is one of the caller's.
+    /// Returns the domain and local part of a name, if the domain is visible to the caller.
     pub(super) fn place(&self, name: &str, within: DomainId) -> Option<(DomainId, String)> {
         let Some((local, host)) = name.rsplit_once('@') else {
             return Some((within, name.to_lowercase()));
@@ -86,7 +89,7 @@ impl Lists<'_> {
         self.caller.sees(found.id).then(|| (found.id, local.to_lowercase()))
     }
 
-    /// Notes a line that can be made.
+    /// Records a valid row, so that later rows can refer to it.
     pub(super) fn expect(&mut self, name: &str, addresses: &[String], can_join: bool) {
         let Some((domain, local)) = self.place(name, self.domain) else { return };
         let all: Vec<_> = addresses.iter().filter_map(|one| self.place(one, domain)).collect();
@@ -124,7 +127,7 @@ impl Lists<'_> {
         }
     }
 
-    /// The account that a list becomes; `None` if it is there.
+    /// Builds the account for a list. Returns `None` if the account already exists.
     fn plan(&self, list: &List, kind: &mut RowKind) -> Result<Option<Account>, String> {
         let (context, caller) = (self.context, self.caller);
         let said = |problem: Problem| {
@@ -190,7 +193,8 @@ impl Lists<'_> {
         Ok(Some(account))
     }
 
-    /// What becomes of a list, and why it is refused. `make`: it is not only looked at.
+    /// Validates a list and, if `create` is set, creates it. Returns its kind, its state and the
+    /// reason for any rejection.
     pub(super) async fn judge(&mut self, list: &List, make: bool) -> (RowKind, RowState, String) {
         let mut kind = if list.is_group { RowKind::Group } else { RowKind::Alias };
         let (state, problem) = match self.plan(list, &mut kind) {

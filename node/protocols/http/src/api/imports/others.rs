@@ -1,4 +1,5 @@
-//! Files that are no table of users: what other servers keep or print, and tables of groups or aliases.
+//! Parses files other than user tables: the configuration or output of other servers, and tables of
+//! groups or aliases.
 
 use posthouse_import::people::{self, List, People};
 use serde_json::Value;
@@ -16,13 +17,14 @@ const MEMBERS: &[&str] = &["members", "memberemail", "memberaddress", "mitgliede
 const ALIAS: &[&str] = &["alias", "address", "source"];
 const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
 
-/// `None` if it is none of these.
+/// Parses a file in one of these formats. Returns `None` for any other file.
 pub(super) fn read(text: &str) -> Option<Result<Table, String>> {
     let kept = if has_titles(text) { None } else { people::read(text) };
     Some(kept.or_else(|| table_of_lists(text))?.map(table))
 }
 
-/// Whether one of the first lines names columns. With a heading above that, a table can look like XML or like a file of aliases.
+/// Returns whether one of the first lines is a header row. A heading above that row can make a
+/// table look like XML or an aliases file.
 fn has_titles(text: &str) -> bool {
     let (text, named) = csv::plain(text);
     let is_titles = |record: &csv::Record| {
@@ -34,7 +36,8 @@ fn has_titles(text: &str) -> bool {
     })
 }
 
-/// Their numbers are their places in the order in which they are made.
+/// Converts parsed accounts to a table. Rows are numbered in the order in which they must be
+/// created.
 fn table(people: People) -> Table {
     let mut notes = people.notes;
     let user = |(line, user): (usize, people::User)| {
@@ -62,11 +65,12 @@ fn table(people: People) -> Table {
     Table { users, lists, notes, ..Table::default() }
 }
 
-/// A table with a column for members, or for where an alias leads. A list has one line, or one for each member.
+/// Parses a table with a column of group members or alias targets. A list occupies one row, or one
+/// row per member.
 fn table_of_lists(text: &str) -> Option<Result<People, String>> {
     let (text, named) = csv::plain(text);
     named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
-        // remarks may stand above the titles, as PowerShell's `#TYPE` does
+        // Comments such as PowerShell's `#TYPE` line can precede the header row.
         let first = csv::parse(&text, separator, HEAD).ok()?;
         let is_title = |cell: &String| {
             let known = [MEMBERS, TARGETS].concat().contains(&plain(cell).as_str());

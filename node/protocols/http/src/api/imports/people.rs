@@ -1,4 +1,5 @@
-//! The users of a directory as tables, to be looked at, changed and imported like any other table.
+//! Converts the users of an external directory to tables, which can be reviewed, edited and
+//! imported like any other table.
 
 use std::sync::Arc;
 
@@ -16,25 +17,26 @@ use crate::{
     api::sources::{PreviewInput, not_read},
 };
 
-/// Bytes of one table, roughly: well below what a request may have.
+/// The approximate maximum size of one table, which is well below the request size limit.
 const TABLE: usize = 512 * 1024;
-/// Lines of one table.
+/// The maximum number of rows in one table.
 const LINES: usize = 5_000;
 /// The users of a directory.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct DirectoryTable {
-    /// CSV, each with a first line that names the columns; for `POST /users/import`.
+    /// CSV tables, each with a header line, for `POST /users/import`.
     tables: Vec<String>,
-    /// Users in them.
+    /// The number of users in the tables.
     users: usize,
-    /// Users who are disabled in the directory; they are left out.
+    /// The number of users who are disabled in the directory and were omitted.
     disabled: usize,
-    /// What stands out, one sentence each.
+    /// Warnings, one sentence each.
     notes: Vec<String>,
 }
 
-/// Reads the users of a directory once, as tables to import: they become local users, and later changes in the directory are not
-/// followed. Writes nothing.
+/// Reads the users of an external directory once and returns them as tables to import. Imported
+/// users are local and do not follow later changes in the directory. This operation changes
+/// nothing.
 #[utoipa::path(post, path = "/users/import/directory", tag = "users", request_body = PreviewInput,
     responses((status = 200, body = DirectoryTable)))]
 pub(crate) async fn directory_table(
@@ -71,7 +73,7 @@ fn tables(users: &[Candidate]) -> Vec<String> {
     tables
 }
 
-/// The groups of a directory are not those here.
+/// Formats a user's row. Groups are omitted, because the directory's groups are not local groups.
 fn line_of(user: &Candidate) -> String {
     line(&Written {
         name: &user.name,

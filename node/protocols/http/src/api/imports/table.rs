@@ -1,4 +1,4 @@
-//! What the columns of a table mean.
+//! Interprets the columns of a user table.
 
 use posthouse_directory::{Person, name};
 use posthouse_import::spreadsheet::unescape_formulas;
@@ -6,41 +6,41 @@ use serde_json::{Map, Value};
 
 use super::{columns::Column, csv};
 
-/// Rows among which the names of the columns are looked for: titles and remarks may stand above them.
+/// The number of rows that are searched for the header row. Headings and comments can precede it.
 pub(super) const HEAD: usize = 30;
 
-/// A user of the table. Deliberately without Debug.
+/// A user in the table. It does not implement `Debug`, because it holds a password.
 #[derive(Default)]
 pub(super) struct User {
     pub(super) line: usize,
-    /// In lower case, with its domain if the table has one.
+    /// The login name in lower case, with its domain if the table gives one.
     pub(super) name: String,
     pub(super) display_name: String,
     pub(super) description: String,
     pub(super) password: Option<String>,
     pub(super) addresses: Vec<String>,
     pub(super) groups: Vec<String>,
-    /// Fields of the person, as the API names them.
+    /// Personal details, by API field name.
     pub(super) person: Map<String, Value>,
     pub(super) problem: Option<String>,
-    /// On the server that the file is from.
+    /// Whether the user is disabled on the source server.
     pub(super) is_disabled: bool,
 }
 
-/// A table.
+/// A parsed import file.
 #[derive(Default)]
 pub(super) struct Table {
     pub(super) unknown_columns: Vec<String>,
     pub(super) users: Vec<User>,
-    /// Groups and aliases, with their numbers.
+    /// Groups and aliases, with their row numbers.
     pub(super) lists: Vec<(usize, posthouse_import::people::List)>,
-    /// What stands out.
+    /// Notes for the administrator.
     pub(super) notes: Vec<String>,
-    /// What each column means, with its title.
+    /// The meaning and title of each column.
     pub(super) columns: Vec<(Column, String)>,
 }
 
-/// The first line of tables that are made here. Passwords are in none.
+/// The header row of exported tables, which never contain passwords.
 pub(super) const COLUMNS: [&str; 16] = [
     "Name",
     "FullName",
@@ -60,7 +60,7 @@ pub(super) const COLUMNS: [&str; 16] = [
     "PostalAddress",
 ];
 
-/// A user as such a table has it.
+/// A user in an exported table.
 pub(super) struct Written<'a> {
     pub(super) name: &'a str,
     pub(super) display_name: &'a str,
@@ -70,7 +70,7 @@ pub(super) struct Written<'a> {
     pub(super) person: &'a Person,
 }
 
-/// The line under [`COLUMNS`].
+/// Formats a row that matches [`COLUMNS`].
 pub(super) fn line(user: &Written<'_>) -> String {
     let person = user.person;
     csv::line([
@@ -94,7 +94,7 @@ pub(super) fn line(user: &Written<'_>) -> String {
 }
 
 impl Table {
-    /// Reads a file. The error is for an administrator and names what is wrong with the file as a whole.
+    /// Parses a file. An error concerns the whole file and is meant for an administrator.
     pub(super) fn read(text: &str) -> Result<Self, String> {
         if let Some(other) = super::others::read(text) {
             return other;
@@ -138,19 +138,19 @@ impl Table {
         })
     }
 
-    /// The title of the column that fills a field of the API.
+    /// Returns the title of the column that fills an API field.
     pub(super) fn title(&self, field: &str) -> Option<&str> {
         let found = self.columns.iter().find(|(column, _)| column.field() == field);
         found.map(|(_, title)| title.as_str())
     }
 }
 
-/// The separator, and which record names the columns: those by which most of them are known.
+/// Returns the separator and the index of the header record that yield the most recognised columns.
 fn layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
     let mut best = (0, named.unwrap_or(csv::SEPARATORS[0]), None);
     let all = csv::SEPARATORS.into_iter().filter(|one| named.is_none_or(|named| named == *one));
     for separator in all.chain(named) {
-        // a quotation mark that is not closed here is told when the whole is read
+        // An unclosed quotation mark is reported later, when the whole file is parsed.
         let records = csv::parse(text, separator, HEAD).or_else(|_| csv::parse(text, separator, 1));
         for (at, record) in records.unwrap_or_default().iter().enumerate() {
             let columns: Vec<_> = record.fields.iter().map(|title| Column::named(title)).collect();
@@ -165,15 +165,17 @@ fn layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
     (best.1, best.2)
 }
 
-/// What stands under `Name` where that is no name to sign on with: beside first names it is the surname.
+/// Returns the meaning of a `Name` column that does not hold login names. Next to a column of given
+/// names, it holds surnames.
 fn meaning_of_name(columns: &[(Column, String)]) -> Column {
     let (given, surname) = (Column::Person("given_name"), Column::Person("surname"));
     let has = |wanted| columns.iter().any(|(column, _)| *column == wanted);
     if has(given) && !has(surname) { surname } else { Column::FullName }
 }
 
-/// The column with the names to sign on with. A table that was sent before has to make nobody again, so what stands under `Name` is
-/// left for another server's title only if it cannot be that.
+/// Returns the column that holds the login names. Importing a table again must not create users
+/// under different names, so another server's title is preferred to `Name` only if `Name` cannot
+/// hold login names.
 fn login(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
     let at = |wanted| columns.iter().position(|(column, _)| *column == wanted);
     let beside_first_names = meaning_of_name(columns) != Column::FullName;
@@ -188,7 +190,7 @@ fn login(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize>
         cells.iter().filter(|cell| is_login(cell)).count() * 2 > cells.len()
     };
     let named = at(Column::Name);
-    // the last one, as ever
+    // The last of several login columns wins, so that a repeated import finds the same names.
     columns
         .iter()
         .rposition(|(column, _)| *column == Column::Login)
@@ -208,7 +210,7 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
         let text = if *column == Column::Password { text } else { unescape_formulas(&text) };
         match column {
             Column::Name => fill(&mut user.name, one_line(&text).to_lowercase()),
-            // exports have stars there
+            // Exports mask passwords with asterisks.
             Column::Password if text.chars().all(|c| c == '*') => {}
             Column::Password => user.password = Some(text),
             Column::FullName => fill(&mut user.display_name, one_line(&text)),
@@ -241,14 +243,14 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
     user
 }
 
-/// Of several columns for one thing, the first that says something counts.
+/// Sets a field unless it has a value, so that the first non-empty column wins.
 fn fill(field: &mut String, text: String) {
     if field.is_empty() {
         *field = text;
     }
 }
 
-/// Text of a cell with line breaks or unbreakable blanks, for a field of one line.
+/// Replaces line breaks and non-breaking spaces with spaces, for a single-line field.
 fn one_line(text: &str) -> String {
     let parts = text.split(|c: char| c.is_whitespace() && c != ' ').map(str::trim);
     parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
@@ -259,8 +261,9 @@ fn list(text: &str) -> Vec<String> {
     parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
-/// Addresses as people list them, or as Exchange and Microsoft 365 do: `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. Of such lists, what
-/// is no mail address is left out, and so is the service's own domain, which stays there.
+/// Splits a list of addresses, including the Exchange and Microsoft 365 form
+/// `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. In that form, non-SMTP addresses are dropped, as are
+/// addresses under `onmicrosoft.com`, which stay with that service.
 pub(super) fn addresses(text: &str) -> Vec<String> {
     const SCHEMES: [&str; 6] = ["sip", "x500", "x400", "eum", "spo", "smtp"];
     let mut text = text.trim_matches(['{', '}']).to_owned();

@@ -1,4 +1,4 @@
-//! The text of a table that may have been saved in any code page.
+//! Decodes a table that may have been saved in any charset.
 
 use std::sync::Arc;
 
@@ -10,37 +10,40 @@ use uuid::Uuid;
 
 use crate::{Caller, Context, Problem, api::users, problem::Params};
 
-/// How a table was saved.
+/// Hints for decoding a table.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Saved {
-    /// Its code page, by the name that the web has for it: `windows-1252`, `macintosh`; also `ibm850`. Recognised if missing.
+    /// The charset by its web name, such as `windows-1252` or `macintosh`, or `ibm850`. It is
+    /// detected if omitted.
     charset: Option<String>,
-    /// Domain of the users, which is a hint at their language; the primary one if missing.
+    /// The users' domain, which is a hint at their language. The default is the primary domain.
     domain: Option<Uuid>,
 }
 
-/// What a code page makes of a table.
+/// A sample of a table decoded with one charset.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TableReading {
-    /// The code page.
+    /// The charset.
     charset: String,
-    /// Some of the words that depend on it.
+    /// Some words whose decoding depends on the charset.
     sample: String,
 }
 
 /// The text of a table.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TableText {
-    /// The text; for `POST /users/import`.
+    /// The decoded text, for `POST /users/import`.
     text: String,
-    /// The code page that it was read in.
+    /// The charset that was used.
     charset: String,
-    /// Where several code pages are as likely, what each makes of it: somebody has to say which is right.
+    /// If several charsets are equally likely, a sample for each, so that the administrator can
+    /// choose.
     doubt: Vec<TableReading>,
 }
 
-/// Reads a file as text: UTF-8, UTF-16, and the code pages of Windows, macOS and DOS. Writes nothing.
+/// Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
+/// nothing.
 #[utoipa::path(post, path = "/users/import/text", tag = "users", params(Saved),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = TableText)))]

@@ -1,4 +1,4 @@
-//! Who acts in somebody's name. For a shared mailbox these are its members.
+//! Delegates, who act on behalf of a user. The delegates of a shared mailbox are its members.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::{ColleagueView, home::Home};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// Who is to act in somebody's name.
+/// A delegate to add.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DeputyInput {
@@ -23,7 +23,7 @@ pub(super) fn deputies(context: &Context, owner: AccountId) -> Vec<ColleagueView
     ColleagueView::all(context, context.directory.deputies(owner))
 }
 
-/// The user or group that is called so.
+/// Resolves an address, name or id to a user or group.
 pub(super) fn find_deputy(context: &Context, home: &Home, who: &str) -> Result<AccountId, Problem> {
     let who = home.sharee(context, who)?;
     match context.directory.account(who) {
@@ -58,7 +58,9 @@ async fn dismiss(context: &Context, home: &Home, who: Uuid) -> Result<StatusCode
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lets a user, or the members of a group, send mail for the caller, and invite and answer in those of his calendars that they change.
+/// Adds a delegate for the caller. The user, or the members of the group, can send mail on the
+/// caller's behalf, and can send and answer invitations in the caller's calendars to which they
+/// have write access.
 #[utoipa::path(post, path = "/session/deputies", tag = "session", request_body = DeputyInput,
     responses((status = 200, body = [ColleagueView])))]
 pub(crate) async fn name_own_deputy(
@@ -69,7 +71,7 @@ pub(crate) async fn name_own_deputy(
     name(&context, &Home::own(&context, &caller)?, input).await
 }
 
-/// Somebody no longer acts in the caller's name.
+/// Removes one of the caller's delegates.
 #[utoipa::path(delete, path = "/session/deputies/{who}", tag = "session", params(("who" = Uuid, Path)),
     responses((status = 204, description = "No deputy any more")))]
 pub(crate) async fn dismiss_own_deputy(
@@ -80,7 +82,7 @@ pub(crate) async fn dismiss_own_deputy(
     dismiss(&context, &Home::own(&context, &caller)?, who).await
 }
 
-/// Names a deputy of a user, or a member of a shared mailbox.
+/// Adds a delegate to a user, or a member to a shared mailbox.
 #[utoipa::path(post, path = "/users/{id}/deputies", tag = "users", params(("id" = Uuid, Path)),
     request_body = DeputyInput, responses((status = 200, body = [ColleagueView])))]
 pub(crate) async fn name_user_deputy(
@@ -92,7 +94,7 @@ pub(crate) async fn name_user_deputy(
     name(&context, &Home::to_change(&context, &caller, id)?, input).await
 }
 
-/// Somebody is no longer a deputy of a user, or a member of a shared mailbox.
+/// Removes a delegate from a user, or a member from a shared mailbox.
 #[utoipa::path(delete, path = "/users/{id}/deputies/{who}", tag = "users",
     params(("id" = Uuid, Path), ("who" = Uuid, Path)),
     responses((status = 204, description = "No deputy any more")))]

@@ -1,4 +1,5 @@
-//! Folders of mail, as far as sharing needs them. Only public ones are made and removed here: people do that in their mail programs.
+//! Mail folders, as far as sharing requires. Only public folders are created and removed here;
+//! users manage their own in their mail clients.
 
 use std::sync::Arc;
 
@@ -12,35 +13,35 @@ use uuid::Uuid;
 use super::{ColleagueView, ShareView, deputies::deputies, home::Home, shares};
 use crate::{Caller, Context, Input, Problem, api::accounts, problem::At, validate};
 
-/// A folder of mail.
+/// A mail folder.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MailFolderView {
-    /// Its id.
+    /// The folder ID.
     id: String,
-    /// Its name, with `/` between the levels.
+    /// The folder name, with `/` as the hierarchy separator.
     name: String,
     /// Number of messages in it.
     messages: u32,
-    /// Who else sees it.
+    /// The users and groups with whom the folder is shared.
     shares: Vec<ShareView>,
 }
 
-/// The folders of mail of a mailbox, and who has rights to all of it.
+/// The mail folders of a mailbox, and the rights that apply to the whole mailbox.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MailFolderList {
-    /// By name.
+    /// The folders, sorted by name.
     items: Vec<MailFolderView>,
-    /// Who sees all folders of every kind: the shares of the folder with the id 0.
+    /// The shares that cover all folders of every kind, which use the folder ID 0.
     all: Vec<ShareView>,
-    /// Who acts in the owner's name; of a shared mailbox, its members.
+    /// The owner's delegates, or the members of a shared mailbox.
     deputies: Vec<ColleagueView>,
 }
 
-/// The name of a public folder of mail.
+/// The name of a public mail folder.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailFolderName {
-    /// With `/` between the levels.
+    /// The name, with `/` as the hierarchy separator.
     name: String,
 }
 
@@ -82,7 +83,8 @@ fn public(context: &Context, caller: &Caller, id: Uuid) -> Result<Home, Problem>
     }
 }
 
-/// Makes or renames a folder. Those that are new by that get the rights of the one above them, as they do in mail programs.
+/// Creates or renames a folder. Any folders that this creates inherit the rights of their parent,
+/// as they do when a mail client creates them.
 async fn arrange(
     context: &Context,
     home: &Home,
@@ -106,7 +108,7 @@ async fn arrange(
     home.decide(context, changes, note).await
 }
 
-/// The caller's folders of mail, who sees them, and his deputies.
+/// Lists the caller's mail folders, their shares and the caller's delegates.
 #[utoipa::path(get, path = "/session/folders", tag = "session", responses((status = 200, body = MailFolderList)))]
 pub(crate) async fn own_folders(
     State(context): State<Arc<Context>>,
@@ -115,7 +117,7 @@ pub(crate) async fn own_folders(
     list(&context, &Home::own(&context, &caller)?).await
 }
 
-/// A user's folders of mail, who sees them, and his deputies. Not what is in them.
+/// Lists a user's mail folders, their shares and the user's delegates. No messages are returned.
 #[utoipa::path(get, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = MailFolderList)))]
 pub(crate) async fn user_folders(
@@ -127,7 +129,8 @@ pub(crate) async fn user_folders(
     list(&context, &Home::of(&context, &caller, owner)?).await
 }
 
-/// Makes a public folder of mail. It gets the rights of the one above it; at the top the whole domain reads it.
+/// Creates a public mail folder. It inherits the rights of its parent, and a top-level folder is
+/// readable by the whole domain.
 #[utoipa::path(post, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
     request_body = MailFolderName, responses((status = 201, body = MailFolderList)))]
 pub(crate) async fn make_public_folder(
@@ -143,7 +146,7 @@ pub(crate) async fn make_public_folder(
     Ok((StatusCode::CREATED, list(&context, &home).await?))
 }
 
-/// Gives a public folder of mail another name; those below it go along.
+/// Renames a public mail folder. Its subfolders move with it.
 #[utoipa::path(put, path = "/users/{id}/folders/{folder}", tag = "users",
     params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = MailFolderName,
     responses((status = 200, body = MailFolderList)))]
@@ -163,7 +166,7 @@ pub(crate) async fn rename_public_folder(
     list(&context, &home).await
 }
 
-/// Removes a public folder of mail with all that is in it.
+/// Removes a public mail folder with all its messages.
 #[utoipa::path(delete, path = "/users/{id}/folders/{folder}", tag = "users",
     params(("id" = Uuid, Path), ("folder" = u64, Path)), responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_public_folder(

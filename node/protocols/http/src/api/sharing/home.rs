@@ -1,4 +1,4 @@
-//! Whose folders an operation is about, and who asks.
+//! Identifies the mailbox that a folder operation acts on, and its caller.
 
 use std::sync::Arc;
 
@@ -16,16 +16,16 @@ use crate::{
     validate,
 };
 
-/// What somebody has.
+/// Authorised access to the folders of one account.
 pub(in crate::api) struct Home {
     pub(in crate::api) owner: Arc<Account>,
     pub(in crate::api) actor: Actor,
-    /// The administrator who asks; `None`: the owner does.
+    /// The calling administrator, or `None` if the caller is the owner.
     pub(in crate::api) administrator: Option<Caller>,
 }
 
 impl Home {
-    /// The caller's own.
+    /// Opens the caller's own mailbox.
     pub(in crate::api) fn own(context: &Context, caller: &Caller) -> Result<Self, Problem> {
         let owner = caller.account.clone();
         let owner = owner.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
@@ -33,7 +33,7 @@ impl Home {
         Ok(Self { owner, actor: caller.actor.clone(), administrator: None })
     }
 
-    /// A user's, for an administrator.
+    /// Opens a user's mailbox for an administrator.
     pub(in crate::api) fn of(
         context: &Context,
         caller: &Caller,
@@ -43,7 +43,8 @@ impl Home {
         Ok(Self { owner, actor: caller.actor.clone(), administrator: Some(caller.clone()) })
     }
 
-    /// The same, refused if the user is above the administrator.
+    /// Opens a user's mailbox for changes by an administrator. Fails if the user has higher rights
+    /// than the caller.
     pub(in crate::api) fn to_change(
         context: &Context,
         caller: &Caller,
@@ -56,14 +57,14 @@ impl Home {
         MailboxId(self.owner.id.0)
     }
 
-    /// All that there is, the usual ones first.
+    /// Returns all calendars, task lists, notebooks and address books, with the default ones first.
     pub(in crate::api) async fn folders(
         &self,
         context: &Context,
     ) -> Result<Vec<ObjectFolder>, Problem> {
         let mailbox = self.mailbox();
         let mut folders = match self.owner.is_public() || self.owner.user().is_none() {
-            // they have only what somebody makes
+            // Public folders and resources have no default folders.
             true => {
                 match self.ask(context, Request::ObjectFolders { mailbox, viewer: None }).await? {
                     Response::ObjectFolders(folders) => folders,
@@ -72,7 +73,7 @@ impl Home {
             }
             false => context.stores.object_folders(mailbox, Some(mailbox)).await??,
         };
-        // in the order in which they were made
+        // Ids ascend in order of creation.
         folders.sort_by_key(|folder| folder.id);
         Ok(folders)
     }
@@ -86,7 +87,7 @@ impl Home {
         found.ok_or_else(|| Problem::not_found("calendar or address book"))
     }
 
-    /// Folders of mail, by name.
+    /// Returns the mail folders, sorted by name.
     pub(super) async fn mail_folders(&self, context: &Context) -> Result<Vec<Folder>, Problem> {
         let Response::Folders(mut folders) =
             self.ask(context, Request::Folders { mailbox: self.mailbox() }).await?
@@ -104,14 +105,14 @@ impl Home {
         found.ok_or_else(|| Problem::not_found("folder"))
     }
 
-    /// What a folder of mail is called.
+    /// Returns the name of a mail folder, without the prefix of public folders.
     pub(super) fn shown<'a>(&self, folder: &'a Folder) -> &'a str {
         let public =
             folder.name.strip_prefix(PUBLIC_FOLDERS).and_then(|rest| rest.strip_prefix('/'));
         public.filter(|_| self.owner.is_public()).unwrap_or(&folder.name)
     }
 
-    /// A folder of any kind in words, and whether there are events in it.
+    /// Returns a description of a folder of any kind, and whether the folder can contain events.
     pub(super) async fn any_folder(
         &self,
         context: &Context,
@@ -130,7 +131,8 @@ impl Home {
         }
     }
 
-    /// Who is called so. Administrators can name those whom the address book hides.
+    /// Resolves the account to share with. Administrators can also name accounts that are hidden
+    /// from the address book.
     pub(super) fn sharee(&self, context: &Context, who: &str) -> Result<AccountId, Problem> {
         let who = validate::line("who", who)?;
         if who.is_empty() {
@@ -154,7 +156,8 @@ impl Home {
         }
     }
 
-    /// Hands over objects of a folder, with their bytes or without, a few at a time.
+    /// Reads the objects of a folder in batches, with or without their content, and calls `each`
+    /// for every object.
     pub(in crate::api) async fn objects(
         &self,
         context: &Context,
@@ -199,8 +202,8 @@ impl Home {
         }
     }
 
-    /// Changes the directory. What an administrator does is said in the audit log; what people do with their own folders is nobody's
-    /// business.
+    /// Applies directory changes. An administrator's action is recorded in the audit log, while
+    /// users' changes to their own folders are private.
     pub(in crate::api) async fn decide(
         &self,
         context: &Context,
@@ -217,7 +220,7 @@ impl Home {
         Ok(context.directory.change(self.actor.clone(), Change::All(changes)).await?)
     }
 
-    /// The same without a change.
+    /// Records an administrator's action in the audit log without changing anything else.
     pub(in crate::api) async fn note(
         &self,
         context: &Context,
@@ -227,7 +230,7 @@ impl Home {
     }
 }
 
-/// Stores of an older program would not understand the question.
+/// Fails if some stores run an older version that does not support these requests.
 fn ready(context: &Context) -> Result<(), Problem> {
     if context.stores.level() >= Request::OBJECTS_LEVEL {
         return Ok(());

@@ -1,5 +1,6 @@
-//! Mailboxes as which nobody signs on: shared ones such as `info@`, and that of a domain's public folders. They are accounts of users, so
-//! that quotas, moves, backups and removal are those of all mailboxes.
+//! Mailboxes without a login: shared mailboxes such as `info@`, and the mailbox for a domain's
+//! public folders. They are user accounts, so that quotas, moves, backups and removal work as for
+//! any mailbox.
 
 use std::sync::Arc;
 
@@ -25,35 +26,35 @@ use crate::{
     problem::{At, Params},
 };
 
-/// Name of the account with the public folders.
+/// The name of the account that holds the public folders.
 const PUBLIC_NAME: &str = "public-folders";
 
-/// A shared mailbox. It is changed and removed as the user of this id.
+/// A shared mailbox. It is updated and removed through the user with the same ID.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SharedMailboxView {
     #[serde(flatten)]
     account: AccountView,
-    /// Members that were named here.
+    /// The members that were added locally.
     members: Vec<ColleagueView>,
-    /// Members that its directory names.
+    /// The members that come from the external directory.
     members_of_directory: Vec<ColleagueView>,
 }
 
 /// A page of shared mailboxes.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SharedMailboxPage {
-    /// The page.
+    /// The shared mailboxes on this page.
     items: Vec<SharedMailboxView>,
-    /// How many there are in all.
+    /// The total number of shared mailboxes.
     total: usize,
 }
 
-/// A shared mailbox to make.
+/// A shared mailbox to create.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct SharedMailboxInput {
     #[serde(flatten)]
     account: AccountInput,
-    /// Users and groups who open it and send as it, by address, name or id.
+    /// The users and groups who can open the mailbox and send as it, by address, name or ID.
     #[serde(default)]
     members: Vec<String>,
 }
@@ -61,7 +62,8 @@ pub(crate) struct SharedMailboxInput {
 /// The public folders of a domain.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct PublicFoldersView {
-    /// The user whose `folders` and `calendars` they are; missing until they are begun.
+    /// The ID of the user whose `folders` and `calendars` are the public folders; null until they
+    /// are set up.
     mailbox: Option<Uuid>,
 }
 
@@ -74,7 +76,7 @@ fn view(context: &Context, account: &Account) -> SharedMailboxView {
     }
 }
 
-/// A new account as which nobody signs on. Nothing is stored yet.
+/// Builds a new account that cannot log in. Nothing is stored yet.
 fn planned(
     context: &Context,
     caller: &Caller,
@@ -88,7 +90,7 @@ fn planned(
     Home::of(context, caller, Arc::new(account))
 }
 
-/// Lists shared mailboxes, those of a directory too.
+/// Lists shared mailboxes, including those from external directories.
 #[utoipa::path(get, path = "/shared-mailboxes", tag = "users", params(Page),
     responses((status = 200, body = SharedMailboxPage)))]
 pub(crate) async fn list_shared_mailboxes(
@@ -101,7 +103,7 @@ pub(crate) async fn list_shared_mailboxes(
     Json(SharedMailboxPage { items: found.iter().map(|one| view(&context, one)).collect(), total })
 }
 
-/// Makes a shared mailbox: its members have its folders among their own, and send as it.
+/// Creates a shared mailbox. Its members see its folders alongside their own and can send as it.
 #[utoipa::path(post, path = "/shared-mailboxes", tag = "users", request_body = SharedMailboxInput,
     responses((status = 201, body = SharedMailboxView)))]
 pub(crate) async fn create_shared_mailbox(
@@ -129,7 +131,7 @@ fn public_of(context: &Context, domain: DomainId) -> PublicFoldersView {
     PublicFoldersView { mailbox: found.first().map(|account| account.id.0) }
 }
 
-/// Where the public folders of a domain are.
+/// Returns the mailbox that holds a domain's public folders.
 #[utoipa::path(get, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = PublicFoldersView)))]
 pub(crate) async fn get_public_folders(
@@ -140,7 +142,8 @@ pub(crate) async fn get_public_folders(
     Ok(Json(public_of(&context, users::domain_of(&context, &caller, Some(id))?)))
 }
 
-/// Makes the mailbox for the public folders of a domain, unless it has one. It takes no mail and counts for nobody's quota.
+/// Creates the mailbox for a domain's public folders, unless it exists. It accepts no mail and does
+/// not count towards any quota.
 #[utoipa::path(post, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = PublicFoldersView)))]
 pub(crate) async fn begin_public_folders(

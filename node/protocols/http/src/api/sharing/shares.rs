@@ -1,4 +1,4 @@
-//! Who else sees a folder of any kind.
+//! Shares of folders of any kind.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use uuid::Uuid;
 use super::home::Home;
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// What somebody may do with a folder of somebody else.
+/// The level of access to another user's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum AccessLevel {
-    /// Sees when the events of a calendar take place.
+    /// Can see the free/busy times of a calendar.
     Busy,
-    /// Sees it; private events only as busy.
+    /// Can read the folder. Private events appear only as busy times.
     Read,
-    /// Changes what is in it as well.
+    /// Can also change the folder's contents.
     Write,
-    /// Shares and renames it as well.
+    /// Can also share and rename the folder.
     Own,
 }
 
@@ -56,14 +56,14 @@ impl AccessLevel {
     }
 }
 
-/// A user, a group or a room; for a share also all users of a domain, or of all domains.
+/// A user, group or room. In a share, it can also be all users of one domain or of all domains.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ColleagueView {
-    /// The account or the domain; noughts for all domains.
+    /// The ID of the account or domain; the nil UUID for all domains.
     pub(super) id: Uuid,
-    /// How it is shown.
+    /// The display name.
     pub(super) name: String,
-    /// Its address; its name if it has none; `@domain`; `anyone`.
+    /// The address, the name if there is no address, `@domain` or `anyone`.
     mail: String,
 }
 
@@ -79,7 +79,7 @@ impl ColleagueView {
         Self { id: id.0, name, mail }
     }
 
-    /// By name. Those that are gone are left out.
+    /// Returns the views sorted by name, omitting removed accounts.
     pub(super) fn all(context: &Context, ids: impl IntoIterator<Item = AccountId>) -> Vec<Self> {
         let mut all: Vec<Self> = ids.into_iter().map(|id| Self::of(context, id)).collect();
         all.retain(|one| !one.name.is_empty());
@@ -88,26 +88,27 @@ impl ColleagueView {
     }
 }
 
-/// Who sees something.
+/// A share of a folder.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ShareView {
     /// The user or group.
     who: ColleagueView,
-    /// What may be done.
+    /// The access level.
     access: AccessLevel,
 }
 
-/// With whom something is shared.
+/// A share to grant.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ShareInput {
-    /// Address, name or id of a user or a group that the address book shows; `@domain` for all of a domain; `anyone`.
+    /// The address, name or ID of a user or group in the address book, `@domain` for all users of a
+    /// domain, or `anyone`.
     who: String,
-    /// What may be done.
+    /// The access level.
     access: AccessLevel,
 }
 
-/// Who sees a folder.
+/// Returns the shares of a folder.
 pub(crate) fn shares(context: &Context, owner: AccountId, folder: u64) -> Vec<ShareView> {
     let shares = context.directory.share(owner, folder);
     let view = |who: ColleagueView| {
@@ -156,7 +157,8 @@ async fn unshare(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Shares a folder of the caller, be it of mail, a calendar or an address book, or changes what somebody may do. The folder 0 is all of them.
+/// Shares one of the caller's mail folders, calendars or address books, or changes the access level
+/// of a share. Folder 0 stands for all folders.
 #[utoipa::path(post, path = "/session/folders/{folder}/shares", tag = "session",
     params(("folder" = u64, Path)), request_body = ShareInput,
     responses((status = 200, body = [ShareView])))]
@@ -169,7 +171,7 @@ pub(crate) async fn share_own_folder(
     share(&context, &Home::own(&context, &caller)?, folder, input).await
 }
 
-/// Somebody no longer sees a folder of the caller.
+/// Revokes a share of one of the caller's folders.
 #[utoipa::path(delete, path = "/session/folders/{folder}/shares/{who}", tag = "session",
     params(("folder" = u64, Path), ("who" = Uuid, Path)),
     responses((status = 204, description = "Not shared any more")))]
@@ -181,7 +183,8 @@ pub(crate) async fn unshare_own_folder(
     unshare(&context, &Home::own(&context, &caller)?, folder, who).await
 }
 
-/// Shares a folder of a user, be it of mail, a calendar or an address book, or changes what somebody may do. The folder 0 is all of them.
+/// Shares a user's mail folder, calendar or address book, or changes the access level of a share.
+/// Folder 0 stands for all folders.
 #[utoipa::path(post, path = "/users/{id}/folders/{folder}/shares", tag = "users",
     params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = ShareInput,
     responses((status = 200, body = [ShareView])))]
@@ -194,7 +197,7 @@ pub(crate) async fn share_user_folder(
     share(&context, &Home::to_change(&context, &caller, id)?, folder, input).await
 }
 
-/// Somebody no longer sees a folder of a user.
+/// Revokes a share of a user's folder.
 #[utoipa::path(delete, path = "/users/{id}/folders/{folder}/shares/{who}", tag = "users",
     params(("id" = Uuid, Path), ("folder" = u64, Path), ("who" = Uuid, Path)),
     responses((status = 204, description = "Not shared any more")))]

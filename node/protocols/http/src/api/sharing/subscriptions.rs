@@ -1,4 +1,4 @@
-//! Which calendars of others, and of rooms, somebody's programs show.
+//! Subscriptions, which select the shared calendars and room calendars that a user's clients show.
 
 use std::sync::Arc;
 
@@ -11,26 +11,26 @@ use uuid::Uuid;
 use super::{ColleagueView, home::Home};
 use crate::{Caller, Context, Input, Problem, problem::At};
 
-/// A room or a thing that the caller may book.
+/// A room or a piece of equipment that the caller may book.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BookableView {
-    /// Which.
+    /// The resource.
     room: ColleagueView,
-    /// Whether the caller's programs show its calendar.
+    /// Whether the caller's clients show the resource's calendar.
     subscribed: bool,
-    /// Whether the caller looks after it: then they do in any case.
+    /// Whether the caller manages the resource. If so, its calendar is always shown.
     managed: bool,
 }
 
-/// Whether something is shown.
+/// The subscription state to set.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubscriptionInput {
-    /// Whether the caller's programs show it.
+    /// Whether the caller's clients show the folder.
     subscribed: bool,
 }
 
-/// Whether the address book shows a room to somebody who may book it.
+/// Returns whether the user can see the room in the address book and may book it.
 fn is_bookable(context: &Context, user: &Account, room: AccountId) -> bool {
     let only = context.directory.sight(user.domain).only;
     let is_seen = context.directory.entry(room).is_some_and(|entry| {
@@ -40,7 +40,8 @@ fn is_bookable(context: &Context, user: &Account, room: AccountId) -> bool {
     is_seen && context.directory.may_book(user.id, room)
 }
 
-/// Rooms and things that the caller may book, and whose calendars he may therefore see.
+/// Lists the rooms and equipment that the caller may book, and whose calendars the caller may
+/// therefore see.
 #[utoipa::path(get, path = "/session/rooms", tag = "session", responses((status = 200, body = [BookableView])))]
 pub(crate) async fn own_rooms(
     State(context): State<Arc<Context>>,
@@ -58,7 +59,8 @@ pub(crate) async fn own_rooms(
     Ok(Json(ColleagueView::all(&context, rooms).into_iter().map(view).collect()))
 }
 
-/// Says whether the caller's programs show a folder of somebody else, or, with the folder 0, the calendar of a room.
+/// Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
+/// room.
 #[utoipa::path(put, path = "/session/subscriptions/{owner}/{folder}", tag = "session",
     params(("owner" = Uuid, Path), ("folder" = u64, Path)), request_body = SubscriptionInput,
     responses((status = 204, description = "Set")))]
@@ -70,7 +72,7 @@ pub(crate) async fn subscribe(
 ) -> Result<StatusCode, Problem> {
     let (user, owner) = (Home::own(&context, &caller)?.owner, AccountId(owner));
     let missing = || Problem::not_found("folder or room");
-    // only what differs from the usual is kept, and only of what there is
+    // Store only deviations from the default, and only for folders that exist.
     let is = match (folder, subscribed) {
         (Share::ALL, true) if is_bookable(&context, &user, owner) => Some(true),
         (Share::ALL, true) => return Err(missing()),

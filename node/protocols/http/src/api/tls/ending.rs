@@ -1,25 +1,26 @@
-//! What to say of a certificate that ends soon: on the pages and by mail it is the same.
+//! The warning about an expiring certificate, which the web UI and the notification mail share.
 
 use posthouse_auth::{Authenticator, Presented};
 use posthouse_directory::{Directory, key};
 
 use super::{CLIENT_AUTHORITY, CLIENT_CERTIFICATE, KeyPair};
 
-/// A certificate that clients see, and that ends soon or has ended.
+/// A warning that the certificate presented to clients expires soon or has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ending {
-    /// See [`Presented::urgency`].
+    /// See [`CertificateInfo::expiry_urgency`].
     pub urgency: u8,
-    /// Whether clients refuse it soon.
+    /// Whether clients are about to reject the certificate.
     pub grave: bool,
-    /// What it is.
+    /// The warning text.
     pub message: String,
-    /// What to do, which depends on where it comes from.
+    /// The remedy, which depends on where the certificate comes from.
     pub remedy: String,
 }
 
 impl Ending {
-    /// `None` while there is time. `now`: seconds since the Unix epoch.
+    /// Returns `None` if the certificate does not expire soon. `now` is in seconds since the Unix
+    /// epoch.
     pub fn of(
         shown: &Presented,
         directory: &Directory,

@@ -1,13 +1,16 @@
-//! What the directory keeps of certificates for clients, sealed, as JSON: programs leave out what they do not know.
+//! The server certificates and the ACME state that the directory stores as sealed secrets. They are
+//! encoded as JSON, so that each version ignores the fields that it does not know.
 
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// Name of the secret with the authority that signs nodes' own certificates for clients.
+/// The name of the secret that holds the CA which signs the certificates that nodes present to
+/// clients.
 pub const CLIENT_AUTHORITY: &str = "tls.authority";
-/// Name of the secret with the certificate that an administrator gave for all nodes, or that was ordered for them.
+/// The name of the secret that holds the certificate for all nodes, whether installed by an
+/// administrator or obtained through ACME.
 pub const CLIENT_CERTIFICATE: &str = "tls.certificate";
-/// Name of the secret with the state of orders: [`Ordering`].
+/// The name of the secret that holds the [`AcmeState`].
 pub const CERTIFICATE_ORDERS: &str = "tls.orders";
 
 /// A certificate, or a chain, and its private key, both in PEM.
@@ -17,59 +20,63 @@ pub struct KeyPair {
     pub certificate: String,
     /// The key.
     pub key: Zeroizing<String>,
-    /// Another one for clients that cannot use a key of this kind.
+    /// A second pair for clients that do not support this key type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<Box<KeyPair>>,
-    /// Directory URL of the authority that it was ordered from; missing if an administrator gave it.
+    /// The directory URL of the ACME CA that issued the certificate, or `None` if an administrator
+    /// installed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ordered: Option<String>,
 }
 
 impl KeyPair {
-    /// As it is sealed and kept.
+    /// Encodes the pair for storage as a sealed secret.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(serde_json::to_vec(self).unwrap_or_default())
     }
 
-    /// Reads what [`KeyPair::to_bytes`] made.
+    /// Decodes the output of [`KeyPair::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(bytes)
     }
 }
 
-/// What nodes know together of ordering certificates (RFC 8555): whichever leads goes on from it.
+/// The ACME state (RFC 8555) that all nodes share, so that any leader can resume an order.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Ordering {
-    /// Account at the authority, with its key, as the library writes it.
+    /// The ACME account and its key, as the library serialises them.
     pub account: Option<Zeroizing<String>>,
-    /// Directory URL of the authority that the account is at.
+    /// The directory URL of the CA at which the account is registered.
     pub directory: String,
-    /// Address that the authority may write to, as the account has it.
+    /// The contact address that is registered with the account.
     pub contact: String,
-    /// The terms of service have changed: nothing is ordered before an administrator has agreed once more.
+    /// Whether the terms of service have changed. Nothing is ordered until an administrator accepts
+    /// them again.
     pub asks_consent: bool,
-    /// Where its terms of service can be read.
+    /// The URL of the terms of service.
     pub terms: String,
-    /// What the last attempt was for: authority and names. Another wish does not wait for [`Ordering::next`].
+    /// The CA and names of the last attempt. An order for a different CA or different names does
+    /// not wait for [`AcmeState::next`].
     pub wish: String,
-    /// Attempts that have failed in a row.
+    /// The number of consecutive failed attempts.
     pub failures: u32,
-    /// Why the last one did; empty if it did not.
+    /// The reason why the last attempt failed; empty if it succeeded.
     pub problem: String,
-    /// Not to be tried before, in milliseconds since the Unix epoch.
+    /// The earliest time of the next attempt, in milliseconds since the Unix epoch.
     pub next: u64,
-    /// What the authority asks now: names with the hash that answers it, in hexadecimal digits (RFC 8737).
+    /// The pending TLS-ALPN-01 challenges (RFC 8737): each name with its response digest in
+    /// hexadecimal.
     pub questions: Vec<(String, String)>,
 }
 
 impl Ordering {
-    /// As it is sealed and kept.
+    /// Encodes the state for storage as a sealed secret.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(serde_json::to_vec(self).unwrap_or_default())
     }
 
-    /// What was kept; nothing where there is nothing, or nothing readable.
+    /// Decodes the stored state. Empty or invalid input yields the default state.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         serde_json::from_slice(bytes).unwrap_or_default()
     }

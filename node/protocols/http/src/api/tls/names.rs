@@ -1,4 +1,4 @@
-//! Which names a certificate is ordered for.
+//! Selects the names for an ACME order.
 
 use std::net::IpAddr;
 
@@ -7,14 +7,15 @@ use posthouse_directory::{Directory, NodeInfo, hosts, key};
 /// Names to order a certificate for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OrderedNames {
-    /// Those that the authority is asked for.
+    /// The names that are requested from the CA.
     pub names: Vec<String>,
-    /// Names of nodes that no public authority certifies: with one of them in the order there would be no certificate at all.
+    /// The node names that no public CA certifies. Including one would make the whole order fail.
     pub left_out: Vec<String>,
 }
 
 impl OrderedNames {
-    /// What the settings say, or else the names that all nodes have.
+    /// Returns the configured ACME names, or else the additional TLS names and the host names of
+    /// all nodes.
     pub fn of(directory: &Directory) -> Self {
         let listed = |key| hosts(&directory.text(key)).unwrap_or_default();
         let chosen = listed(key::ACME_NAMES);
@@ -44,13 +45,14 @@ fn unique(names: Vec<String>) -> Vec<String> {
     unique
 }
 
-/// Whether a URL leads to a name that everybody may know.
+/// Returns whether the host of a URL is a public name.
 fn is_at_public(url: &str) -> bool {
     let url = url.parse::<axum::http::Uri>().ok();
     url.and_then(|url| url.host().map(is_public)).unwrap_or_default()
 }
 
-/// Whether public authorities certify a name: it can be in the public DNS (RFC 2606, RFC 6761, RFC 6762 appendix G, RFC 8375).
+/// Returns whether a name can exist in the public DNS, so that public CAs certify it (RFC 2606,
+/// RFC 6761, RFC 6762 appendix G, RFC 8375).
 fn is_public(name: &str) -> bool {
     const INTERNAL: &[&str] = &[
         "arpa",

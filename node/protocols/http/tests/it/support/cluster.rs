@@ -1,4 +1,4 @@
-//! A cluster that does nothing and remembers what it was asked to do.
+//! A fake cluster that only records the commands that it receives.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -11,9 +11,9 @@ use uuid::Uuid;
 
 #[derive(Default)]
 pub struct FakeCluster {
-    /// What it answers.
+    /// The canned responses.
     pub answers: Mutex<NoCluster>,
-    /// What it was asked to do, dry runs left out.
+    /// The commands received, excluding dry runs.
     pub orders: Mutex<Vec<ClusterOrder>>,
 }
 

@@ -1,4 +1,4 @@
-//! A made-up cluster of three nodes in two sites, for work on the pages.
+//! A fake cluster of three nodes at two sites, for web UI development.
 
 use posthouse_http::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterPlan, ClusterReplica,
@@ -56,7 +56,7 @@ fn store(id: u64) -> ClusterStore {
     }
 }
 
-/// What the fake cluster answers.
+/// Returns the canned responses of the fake cluster.
 pub fn answers() -> NoCluster {
     let link = |from: u64, to: u64| ClusterLink {
         from,

@@ -11,20 +11,20 @@ use crate::{
 };
 
 const MESSAGES: u32 = 100_000;
-/// Milliseconds that the store reads a message.
+/// The time that the store needs to read one message.
 const EACH: u64 = 5;
 
-/// A store that takes its time, by a clock that goes only while it works.
+/// A slow store with a simulated clock that advances only while the store works.
 #[derive(Default)]
 struct Slow {
     now: AtomicU64,
     longest: AtomicU64,
-    /// How often it needs longer than one answer may take, until it has read the folder.
+    /// The number of requests that return unfinished before the store has loaded the folder.
     rounds: AtomicU64,
 }
 
 impl Slow {
-    /// Whether the folder is read.
+    /// Returns whether the folder is loaded, and otherwise simulates one unfinished request.
     fn is_ready(&self) -> bool {
         let left = self.rounds.load(Ordering::Relaxed);
         if left > 0 {
@@ -61,7 +61,7 @@ impl Port for Slow {
             {
                 Response::Refused(Refusal::unfinished())
             }
-            // what was read does not tell: there are messages to be read
+            // The loaded data cannot decide the query, so message content must be read.
             Request::Search { query: Query::Header(..), .. } => {
                 Response::Refused(Refusal::Limit("time of a search".into()))
             }
@@ -79,7 +79,7 @@ impl Port for Slow {
                 let found = uids.iter().filter(|uid| uid % 30_000 == 0).collect::<Ranges>();
                 Response::Found { uids: found.into(), modseq: 5 }
             }
-            // the rest is of no interest here
+            // Other requests are irrelevant to these tests.
             _ => Response::Done,
         })
     }
@@ -89,7 +89,7 @@ impl Port for Slow {
     }
 }
 
-/// A client that hangs up after so many looks.
+/// A client that disconnects after its connection has been polled a given number of times.
 struct Client {
     got: Vec<u8>,
     patience: u32,
@@ -133,7 +133,7 @@ async fn a_search_goes_on_as_long_as_it_takes_and_says_so() {
     assert_eq!(ended, Ok(()));
     assert!(got.contains("* SEARCH 30000 60000 90000\r\na OK"), "{got}");
     let words = got.matches("* OK still searching, ").count() as u64;
-    // 500 seconds, a word every 10
+    // The search takes 500 seconds, with a progress response every 10 seconds.
     assert!((30..=50).contains(&words), "{words}");
     assert!(got.contains(", 50 % done") || got.contains(", 51 % done"), "{got}");
     assert!(slow.longest.load(Ordering::Relaxed) <= 4_000, "others wait that long");

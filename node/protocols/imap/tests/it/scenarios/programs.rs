@@ -1,4 +1,5 @@
-//! What mail programs send when people delete, redirect, make folders and wait, each in its own way.
+//! Replays the commands that common mail clients send to delete and redirect messages, create
+//! folders and wait in IDLE.
 
 use std::time::Duration;
 
@@ -7,10 +8,11 @@ use posthouse_imap::codec::limits::Waits;
 use super::MESSAGE;
 use crate::support::Server;
 
-/// A command, and what its answer has; with a `!` in front, what it has not.
+/// A command and the strings that its response must contain. A string with a `!` prefix must be
+/// absent.
 type Step = (&'static str, &'static [&'static str]);
 
-/// A server where Ada has signed on before and has one message.
+/// Starts a server on which Ada has logged in once and has one message.
 async fn furnished() -> Server {
     let server = Server::start().await;
     server.sign_on("ada").await;
@@ -18,7 +20,8 @@ async fn furnished() -> Server {
     server
 }
 
-/// Plays a session of one program with Ada's mailbox. Every command succeeds, but those that wait for a NO.
+/// Runs one client session against Ada's mailbox. Every command must succeed unless the step
+/// expects NO.
 async fn play(program: &str, server: &Server, steps: &[Step]) {
     let mut client = server.sign_on("ada").await;
     for (command, expected) in steps {
@@ -48,7 +51,7 @@ async fn programs_of_all_kinds_delete_make_folders_and_file_what_they_sent() {
         ("SELECT \"INBOX\"", &["* 1 EXISTS", "* 0 RECENT"]),
         ("STATUS \"INBOX\" (UNSEEN MESSAGES)", &["(MESSAGES 1 UNSEEN 1)"]),
         ("UID FETCH 1:* (UID FLAGS)", &["* 1 FETCH (UID 1 FLAGS ())"]),
-        // it looks for a folder of its own, and makes it
+        // Outlook tries its own trash folder and then creates it.
         ("UID COPY 1 \"Deleted Items\"", &["NO [TRYCREATE]"]),
         ("CREATE \"Deleted Items\"", &[]),
         ("SUBSCRIBE \"Deleted Items\"", &[]),
@@ -66,7 +69,7 @@ async fn programs_of_all_kinds_delete_make_folders_and_file_what_they_sent() {
         ("STATUS INBOX (MESSAGES UIDNEXT UIDVALIDITY UNSEEN HIGHESTMODSEQ)", &["HIGHESTMODSEQ "]),
         ("SELECT INBOX (CONDSTORE)", &["[HIGHESTMODSEQ ", "!NOMODSEQ"]),
         ("UID FETCH 1:* (FLAGS) (CHANGEDSINCE 1)", &["MODSEQ ("]),
-        // a message that is redirected is kept among the sent ones
+        // A redirected message is saved in the Sent folder.
         (
             "APPEND \"Sent\" (\\Seen $NotJunk NotJunk) \"24-Dec-2026 09:30:00 +0100\"",
             &["[APPENDUID "],
@@ -87,7 +90,8 @@ async fn programs_of_all_kinds_delete_make_folders_and_file_what_they_sent() {
         ("select \"INBOX\"", &["* 1 EXISTS"]),
         ("getquotaroot \"INBOX\"", &["* QUOTAROOT"]),
         ("UID fetch 1:* (FLAGS)", &["* 1 FETCH (UID 1 FLAGS ())"]),
-        // in one setting folders can hold folders or messages, and are called so
+        // With the setting that lets a folder hold either folders or messages, Thunderbird appends
+        // a delimiter to names.
         ("create \"New/\"", &[]),
         ("subscribe \"New/\"", &[]),
         ("list \"\" \"New/\"", &["* LIST (\\HasNoChildren) \"/\" \"New\"\r\n"]),
@@ -166,7 +170,8 @@ async fn programs_of_all_kinds_delete_make_folders_and_file_what_they_sent() {
         ("offlineimap", offlineimap),
         ("Roundcube", roundcube),
     ];
-    // each begins with one message: a server of its own costs half a second
+    // Each client needs a mailbox with one message, so each gets its own server, which takes half a
+    // second to start.
     for (program, steps) in all {
         let server = furnished().await;
         play(program, &server, steps).await;
@@ -217,7 +222,7 @@ async fn folders_that_come_again_are_shown_and_used_as_before() {
         ("CREATE Outgoing (USE (\\Sent))", &[]),
         ("CREATE Stars (USE (\\Flagged))", &["NO [USEATTR] CREATE: "]),
         ("LIST \"\" Stars", &["!Stars"]),
-        // a subscription below a folder that is gone with it
+        // The subscription remains after the folder and its parent are deleted.
         ("CREATE a/b", &[]),
         ("SUBSCRIBE a/b", &[]),
         ("DELETE a/b", &[]),
@@ -239,7 +244,7 @@ async fn one_name_is_one_folder_in_any_letters_and_at_any_depth() {
     let too_deep = ["l"; 65].join("/");
     let mut client = server.sign_on("ada").await;
     for (command, expected) in [
-        // a Mac writes an accent of its own, others one letter
+        // macOS sends a combining accent, whereas other clients send a precomposed character.
         ("CREATE \"cafe&AwE-\"".to_owned(), "OK"),
         ("CREATE \"caf&AOk-\"".into(), "NO [ALREADYEXISTS]"),
         ("LIST \"\" caf*".into(), "\"caf&AOk-\""),
@@ -302,7 +307,8 @@ async fn a_part_with_a_nul_can_be_read_by_everybody() {
     }
 }
 
-/// An older release took all up to the empty line for the header, and stored that.
+/// An older release treated everything up to the first empty line as the header, and stored that
+/// structure.
 #[tokio::test(flavor = "multi_thread")]
 async fn stored_mail_of_an_older_release_is_the_same_for_each_question() {
     let server = Server::start().await;

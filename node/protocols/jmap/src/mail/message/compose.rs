@@ -1,4 +1,4 @@
-//! A message of the properties that a client gives (RFC 8621 §4.6).
+//! Composes a MIME message from the Email properties that a client submits (RFC 8621 §4.6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,9 +16,9 @@ use super::{
 };
 use crate::codec::{Object, SetError};
 
-/// Deepest nesting of parts.
+/// The maximum nesting depth of parts.
 const MAX_DEPTH: usize = 16;
-/// Properties that say where the message goes, or what is in it.
+/// The metadata and body properties. All other properties are header fields.
 const NO_FIELDS: [&str; 8] = [
     "mailboxIds",
     "keywords",
@@ -30,24 +30,24 @@ const NO_FIELDS: [&str; 8] = [
     "attachments",
 ];
 
-/// A message that lacks nothing but the bytes of its blobs.
+/// A validated message that needs only the content of its blobs to be written.
 pub(crate) struct Draft {
     header: Fields,
     root: Piece,
 }
 
-/// What a new message gets from outside.
+/// Inputs for the Date and Message-ID fields and the MIME boundaries that the server generates.
 pub(crate) struct Stamp {
     pub(crate) seconds: u64,
     pub(crate) random: u128,
-    /// For its Message-ID.
+    /// The domain of the generated Message-ID.
     pub(crate) domain: String,
 }
 
 #[derive(Default)]
 struct Fields {
     text: String,
-    /// In lower case.
+    /// The names of the fields, in lower case.
     names: BTreeSet<String>,
 }
 
@@ -77,16 +77,17 @@ impl Fields {
     }
 }
 
-/// Reads the parts of one message.
+/// Parses the body parts of one message.
 struct Reader<'a> {
     values: &'a Value,
     parts: usize,
-    /// Bytes of text that may still be used: many parts may name one value.
+    /// The number of text bytes that may still be used. The limit is needed because many parts can
+    /// refer to the same body value.
     room: usize,
 }
 
 impl Draft {
-    /// `most`: bytes of the largest message.
+    /// Parses and validates an Email object. `max` is the maximum message size in bytes.
     pub(crate) fn read(email: &Object, most: usize) -> Result<Self, SetError> {
         let given = |name: &str| email.get(name).filter(|value| !value.is_null());
         let mut header = Fields::default();
@@ -118,7 +119,7 @@ impl Draft {
         Ok(Self { header, root })
     }
 
-    /// Ids, as often as they are used.
+    /// Returns the blob ids of the parts, once for each use.
     pub(crate) fn blobs(&self) -> Vec<String> {
         let (mut all, mut open) = (Vec::new(), vec![&self.root]);
         while let Some(piece) = open.pop() {
@@ -151,7 +152,8 @@ impl Draft {
 }
 
 impl Reader<'_> {
-    /// Text, the same as HTML with its pictures, and attachments.
+    /// Builds the conventional structure from `textBody`, `htmlBody` and `attachments`: plain text,
+    /// an HTML alternative with its inline images, and the attachments.
     fn usual(&mut self, email: &Object) -> Result<Piece, SetError> {
         let mut list = |name: &str, usual: &str| match email.get(name).unwrap_or(&Value::Null) {
             Value::Null => Ok(Vec::new()),
@@ -228,7 +230,8 @@ impl Reader<'_> {
             (Some(id), None, None) if !has_parts && charset.is_none() => {
                 Content::Text(self.value(&id)?)
             }
-            // a part as it was told has the number that it had in the other message
+            // A part that the client copied from another email still carries its `partId` from that
+            // email.
             (number, Some(id), None)
                 if !has_parts
                     && number.as_ref().is_none_or(|number| self.values[number].is_null()) =>
@@ -286,7 +289,7 @@ impl Piece {
         }
     }
 
-    /// A multipart, if there are several.
+    /// Wraps several parts in a multipart. A single part is returned unchanged.
     fn joined(subtype: &str, parts: impl Iterator<Item = Self>) -> Option<Self> {
         let mut parts: Vec<_> = parts.collect();
         match parts.len() {
@@ -346,7 +349,8 @@ impl Piece {
             }
             Content::Blob(id) => {
                 let bytes = blobs.get(id).map_or(&[][..], |bytes| bytes);
-                // a message in a message is not encoded (RFC 2046 §5.2.1), unless it could not travel
+                // An attached message is not encoded (RFC 2046 §5.2.1), unless it contains NUL
+                // bytes or overlong lines.
                 match self.kind.starts_with("message/") && can_travel(bytes) {
                     true => {
                         (Some(if bytes.is_ascii() { "7bit" } else { "8bit" }), with_crlf(bytes))
@@ -404,7 +408,7 @@ fn can_travel(bytes: &[u8]) -> bool {
     !bytes.contains(&0) && bytes.split(|byte| *byte == b'\n').all(|line| line.len() <= MAX_LINE)
 }
 
-/// Every kind of line end as CRLF.
+/// Converts all line endings to CRLF.
 pub(crate) fn with_crlf(bytes: &[u8]) -> Vec<u8> {
     let (mut out, mut last) = (Vec::with_capacity(bytes.len()), 0);
     for &byte in bytes {

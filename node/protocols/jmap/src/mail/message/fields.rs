@@ -1,4 +1,4 @@
-//! Header fields in the forms of RFC 8621 §4.1.2.
+//! Parses header fields into the forms of RFC 8621 §4.1.2.
 
 use posthouse_mime::{Date, Field, Header, MailAddress, Structure, addresses, decode_words};
 use serde_json::{Value, json};
@@ -16,7 +16,7 @@ pub(crate) enum Form {
     Urls,
 }
 
-/// Properties that stand for a field in one form.
+/// The convenience properties, each with the header field and form that it stands for.
 const SHORT: [(&str, &str, Form); 11] = [
     ("messageId", "Message-ID", Form::MessageIds),
     ("inReplyTo", "In-Reply-To", Form::MessageIds),
@@ -31,17 +31,17 @@ const SHORT: [(&str, &str, Form); 11] = [
     ("sentAt", "Date", Form::Date),
 ];
 
-/// A property that is a field.
+/// A property that refers to a header field in a particular form.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Named<'a> {
     pub(crate) field: &'a str,
     pub(crate) form: Form,
-    /// All fields of the name, not the last one.
+    /// Whether the property returns all instances of the field instead of the last one.
     pub(crate) all: bool,
 }
 
 impl<'a> Named<'a> {
-    /// Of an email: also `subject` and the like.
+    /// Parses a header property of an Email, including convenience properties such as `subject`.
     pub(crate) fn of_email(property: &'a str) -> Option<Self> {
         match SHORT.iter().find(|(short, ..)| *short == property) {
             Some(&(_, field, form)) => Some(Self { field, form, all: false }),
@@ -49,7 +49,8 @@ impl<'a> Named<'a> {
         }
     }
 
-    /// `header:Name[:asForm][:all]`, in a form that the field may have.
+    /// Parses `header:Name[:asForm][:all]`. Returns `None` if the form is not allowed for the
+    /// field.
     pub(crate) fn read(property: &'a str) -> Option<Self> {
         let rest = property.strip_prefix("header:")?;
         let (rest, all) = rest.strip_suffix(":all").map_or((rest, false), |rest| (rest, true));
@@ -80,7 +81,7 @@ impl<'a> Named<'a> {
     }
 }
 
-/// The form of a field that RFC 5322 or 2369 defines.
+/// Returns the form of a field that RFC 5322 or RFC 2369 defines.
 fn own_form(field: &str) -> Option<Form> {
     let field = field.to_ascii_lowercase();
     Some(match field.strip_prefix("resent-").unwrap_or(&field) {
@@ -115,12 +116,12 @@ pub(crate) fn raw(field: &Field<'_>) -> String {
     String::from_utf8_lossy(value.strip_suffix(b"\r").unwrap_or(value)).replace('\0', "")
 }
 
-/// Of an unfolded value.
+/// Converts an unfolded field value to the Text form.
 pub(crate) fn text(value: &str) -> String {
     decode_words(value).nfc().filter(|c| *c == '\t' || !c.is_control()).collect()
 }
 
-/// Name and address; `None` at the ends of a group.
+/// Returns the display name and the address, or `None` for the start and end markers of a group.
 pub(crate) fn person(address: &MailAddress) -> Option<(Option<String>, String)> {
     let (local, host) = (address.mailbox.as_deref().unwrap_or_default(), address.host.as_ref()?);
     let name = address.name.as_deref().map(|name| text(name).trim().to_owned());
@@ -150,14 +151,14 @@ fn grouped(list: &[MailAddress]) -> Value {
 
 pub(crate) fn message_ids(value: &str) -> Value {
     let mut ids = bracketed(value);
-    // some programs leave the brackets out
+    // Some clients omit the angle brackets.
     if ids.is_empty() && value.contains('@') && !value.contains([' ', '<', '>']) {
         ids.push(value.to_owned());
     }
     json!(Some(ids).filter(|ids| !ids.is_empty()))
 }
 
-/// What stands in angle brackets outside comments, without white space.
+/// Returns the values in angle brackets outside comments, with white space removed.
 fn bracketed(value: &str) -> Vec<String> {
     let (mut all, mut open, mut comments) = (Vec::new(), None::<String>, 0_usize);
     for c in value.chars().filter(|c| !c.is_whitespace()) {
@@ -175,7 +176,7 @@ fn bracketed(value: &str) -> Vec<String> {
     all
 }
 
-/// With the sender's zone.
+/// Converts a Date field to RFC 3339, keeping the sender's UTC offset.
 pub(crate) fn date(value: &str) -> Option<String> {
     let date = Date::parse(value)?;
     let zone = UtcOffset::from_whole_seconds(date.zone.checked_mul(60)?).ok()?;

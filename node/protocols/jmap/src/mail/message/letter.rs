@@ -1,4 +1,5 @@
-//! A message with its parts, and which of them are its text (RFC 8621 §4.1.4).
+//! A parsed message, and the classification of its parts into body and attachments
+//! (RFC 8621 §4.1.4).
 
 use axum::body::Bytes;
 use posthouse_mime::{Header, Part, Structure};
@@ -8,25 +9,25 @@ pub(crate) struct Letter {
     pub(crate) structure: Structure,
 }
 
-/// A part that is no multipart.
+/// A MIME part that is not a multipart.
 #[derive(Clone, Copy)]
 pub(crate) struct Leaf<'a> {
-    /// From 1, in the order of the message.
+    /// The position among the leaf parts, starting at 1.
     pub(crate) number: usize,
     pub(crate) part: &'a Part,
 }
 
-/// What is shown to who prefers plain text, to who prefers HTML, and what is offered besides.
+/// The parts for `textBody`, `htmlBody` and `attachments`.
 #[derive(Default)]
 pub(crate) struct Lists<'a> {
     pub(crate) text: Vec<Leaf<'a>>,
     pub(crate) html: Vec<Leaf<'a>>,
     pub(crate) attachments: Vec<Leaf<'a>>,
-    /// All parts.
+    /// All leaf parts, in message order.
     pub(crate) all: Vec<Leaf<'a>>,
 }
 
-/// Which of the two lists a branch of the message is for.
+/// Tracks which of the two body lists a branch of the MIME tree contributes to.
 #[derive(Clone, Copy)]
 struct Branch {
     is_alternative: bool,
@@ -35,7 +36,7 @@ struct Branch {
 }
 
 impl Letter {
-    /// Not for the async runtime.
+    /// Parses a message. This is CPU-intensive and must not run on the async runtime.
     pub(crate) fn read(bytes: Bytes) -> Self {
         Self { structure: Structure::parse(&bytes), bytes }
     }
@@ -44,7 +45,7 @@ impl Letter {
         Header::whole(self.bytes.get(part.header as usize..part.body as usize).unwrap_or_default())
     }
 
-    /// Without its transfer encoding.
+    /// Returns the content of a part with its transfer encoding removed.
     pub(crate) fn content(&self, part: &Part) -> Bytes {
         match part.content(&self.bytes) {
             std::borrow::Cow::Borrowed(bytes) => self.bytes.slice_ref(bytes),
@@ -52,12 +53,13 @@ impl Letter {
         }
     }
 
-    /// With LF at the ends of lines.
+    /// Returns the decoded text of a part with LF line endings.
     pub(crate) fn text(&self, part: &Part) -> String {
         part.text(&self.bytes).replace("\r\n", "\n")
     }
 
-    /// The type of a part that a browser can show as a picture, by its first bytes.
+    /// Returns the media type of a part if its first bytes identify an image that browsers can
+    /// display.
     pub(crate) fn picture_type(&self, part: &Part) -> Option<&'static str> {
         let end = part.end.min(part.body.saturating_add(120));
         let beginning =
@@ -74,7 +76,8 @@ impl Letter {
 }
 
 impl<'a> Lists<'a> {
-    /// The depth is bounded by [`Structure::MAX_DEPTH`].
+    /// Adds the leaf parts to the lists. The recursion depth is bounded by
+    /// [`MessageStructure::MAX_DEPTH`].
     fn sort(&mut self, parts: &'a [Part], within: &str, mut branch: Branch) {
         let before = (self.text.len(), self.html.len());
         for (place, part) in parts.iter().enumerate() {
@@ -108,7 +111,7 @@ impl<'a> Lists<'a> {
                 }
             }
         }
-        // where only one of the alternatives is there, it serves for both
+        // If only one alternative is present, it is used for both lists.
         if within == "alternative" && branch.text && branch.html {
             if self.text.len() == before.0 {
                 self.text.extend_from_slice(&self.html[before.1..]);
@@ -123,14 +126,15 @@ pub(crate) fn media_type(part: &Part) -> String {
     format!("{}/{}", part.kind, part.subtype)
 }
 
-/// Without its brackets.
+/// Returns the Content-ID of a part without its angle brackets.
 pub(crate) fn content_id(part: &Part) -> Option<&str> {
     let id = part.id.as_deref()?.trim();
     let within = id.split_once('<').and_then(|(_, rest)| rest.split_once('>'));
     Some(within.map_or(id, |(id, _)| id.trim())).filter(|id| !id.is_empty())
 }
 
-/// The type of bytes that a browser may show: none of these runs anything in our origin.
+/// Detects a media type that may be displayed inline. None of these types can run scripts in the
+/// server's origin.
 pub(crate) fn shown_type(bytes: &[u8]) -> Option<&'static str> {
     let at =
         |place: usize, mark: &[u8]| bytes.get(place..).is_some_and(|rest| rest.starts_with(mark));

@@ -1,4 +1,4 @@
-//! The properties of an email that its bytes say (RFC 8621 §4.1).
+//! Computes the Email properties that are derived from the message content (RFC 8621 §4.1).
 
 use std::{
     cell::{Cell, OnceCell},
@@ -22,10 +22,10 @@ use crate::{
     mail::view::{self, Place, Survey},
 };
 
-/// What the store knows.
+/// The metadata properties, which the store maintains.
 pub(crate) const STORED: [&str; 7] =
     ["id", "blobId", "threadId", "mailboxIds", "keywords", "size", "receivedAt"];
-/// What the store keeps of a message for lists.
+/// The properties that the store caches for message lists.
 const LISTED: [&str; 10] = [
     "messageId",
     "inReplyTo",
@@ -38,7 +38,7 @@ const LISTED: [&str; 10] = [
     "hasAttachment",
     "preview",
 ];
-/// The rest of what is told unless others are named.
+/// The remaining properties that are returned by default.
 const USUAL: [&str; 7] =
     ["references", "sender", "replyTo", "bodyValues", "textBody", "htmlBody", "attachments"];
 const OTHERS: [&str; 8] = [
@@ -63,10 +63,10 @@ const OF_PARTS: [&str; 10] = [
     "language",
     "location",
 ];
-/// Longest calendar part that is looked into.
+/// The maximum size in bytes of a calendar part that is parsed for an invitation.
 const MAX_INVITATION: usize = 1 << 20;
 
-/// What a client wants to know of emails.
+/// The arguments of `Email/get` and `Email/parse` that select properties and body values.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct Wishes {
@@ -80,7 +80,8 @@ pub(crate) struct Wishes {
 }
 
 impl Wishes {
-    /// `stored`: those of [`STORED`] are among the usual properties.
+    /// Parses and validates the arguments. If `with_metadata` is set, the default properties
+    /// include [`METADATA_PROPERTIES`].
     pub(crate) fn read(all: &Object, stored: bool) -> Result<Self, MethodError> {
         let mut wishes: Self = arguments(all)?;
         let owned = |name: &&str| (*name).to_owned();
@@ -130,7 +131,7 @@ impl Wishes {
     }
 }
 
-/// A property that the stored envelope has.
+/// Returns a property that is available from the stored envelope.
 pub(crate) fn of_envelope(envelope: &MailEnvelope, property: &str) -> Option<Value> {
     let people = |list: &[_]| if list.is_empty() { Value::Null } else { fields::flat(list) };
     let ids = |text: &Option<String>| text.as_deref().map_or(Value::Null, fields::message_ids);
@@ -147,7 +148,8 @@ pub(crate) fn of_envelope(envelope: &MailEnvelope, property: &str) -> Option<Val
     })
 }
 
-/// About so many bytes may still be told in an answer: few properties can ask for the same ones very often.
+/// The approximate number of bytes that may still be added to a response. The limit is needed
+/// because a few properties can request the same data many times.
 pub(crate) struct Room(Cell<Option<usize>>);
 
 impl Default for Room {
@@ -166,7 +168,7 @@ impl Room {
 
 type Told = Result<Value, MethodError>;
 
-/// Tells of one message.
+/// Computes the requested properties of one message.
 pub(crate) struct Teller<'a> {
     letter: &'a Letter,
     place: &'a Place,
@@ -189,7 +191,7 @@ impl<'a> Teller<'a> {
         Self { letter, place, wishes, room, lists, sizes, survey: OnceCell::new() }
     }
 
-    /// Adds what is wished for and not there yet.
+    /// Adds the requested properties that `record` does not have yet.
     pub(crate) fn complete(&self, record: &mut Object) -> Result<(), MethodError> {
         for name in self.wishes.names() {
             if !record.contains_key(name) {
@@ -245,12 +247,14 @@ impl<'a> Teller<'a> {
         self.survey.get_or_init(|| view::survey(self.letter))
     }
 
-    /// What people take for attachments. Photos between paragraphs are among them: they want to be saved.
+    /// Returns the parts that users regard as attachments. These include photos between paragraphs,
+    /// which users expect to be able to save.
     fn files(&self) -> Vec<Leaf<'a>> {
         let between = self.lists.html.iter().filter(|leaf| leaf.part.kind != "text");
         let numbers: BTreeSet<_> =
             self.lists.attachments.iter().chain(between).map(|leaf| leaf.number).collect();
-        // invitations bring their event twice: as a form of their text, and as a file
+        // Invitations often contain the event twice: as an alternative body part and as an attached
+        // file.
         let is_ics = |leaf: &Leaf<'_>| leaf.part.file_name().is_some() && is_calendar(leaf);
         let has_ics = self.lists.all.iter().any(is_ics);
         let is_file = |leaf: &Leaf<'_>| {
@@ -281,7 +285,7 @@ impl<'a> Teller<'a> {
             .collect()
     }
 
-    /// `count`: parts before it that have a number.
+    /// Returns the `bodyStructure` of a part. `count` is the number of leaf parts that precede it.
     fn tree(&self, part: &Part, count: &mut usize) -> Told {
         if part.children.is_empty() {
             *count += 1;
@@ -343,7 +347,7 @@ impl<'a> Teller<'a> {
             let most = wishes.max_body_value_bytes.filter(|most| *most > 0).unwrap_or(usize::MAX);
             let mut value = &text[..text.floor_char_boundary(most)];
             let is_cut = value.len() < text.len();
-            // not within a tag
+            // HTML is not truncated inside a tag.
             if let Some(open) = value.rfind(['<', '>']).filter(|_| is_cut && part.subtype == "html")
             {
                 value = if value[open..].starts_with('<') { &value[..open] } else { value };
@@ -355,7 +359,8 @@ impl<'a> Teller<'a> {
         Ok(values.into())
     }
 
-    /// Whether the text is a guess.
+    /// Returns whether the charset or transfer encoding is unknown or invalid, so that the decoded
+    /// text is a guess.
     fn is_garbled(&self, part: &Part, text: &str) -> bool {
         let known = ["7bit", "8bit", "binary", "base64", "quoted-printable"];
         let charset =

@@ -1,4 +1,4 @@
-//! Header fields of what a client says. Nothing that it says ends a field or begins another.
+//! Formats header fields from client input. No input can terminate a field or inject another one.
 
 use posthouse_mime::{MailAddress, Structure, encode_words, write_addresses};
 use serde::Deserialize;
@@ -10,9 +10,9 @@ use time::{
 
 use super::fields::{Form, Named};
 
-/// Longest line (RFC 5322 §2.1.1).
+/// The maximum line length (RFC 5322 §2.1.1).
 pub(super) const MAX_LINE: usize = 998;
-/// Longest line that is aimed at, without the field's name.
+/// The preferred line length, excluding the field name.
 const LINE: usize = 66;
 
 #[derive(Deserialize)]
@@ -27,7 +27,8 @@ struct Group {
     addresses: Vec<Person>,
 }
 
-/// The fields of a property with their line ends. `None`: the value does not fit.
+/// Formats the header fields of a property, including line endings. Returns `None` if the value is
+/// invalid.
 pub(crate) fn fields(named: Named<'_>, value: &Value) -> Option<String> {
     let values = if named.all { value.as_array()?.as_slice() } else { std::slice::from_ref(value) };
     let mut text = String::new();
@@ -87,7 +88,7 @@ fn text(value: &str) -> String {
     text
 }
 
-/// Whether it can stand in angle brackets.
+/// Returns whether `text` can be enclosed in angle brackets.
 pub(super) fn is_word(text: &str) -> bool {
     !text.is_empty()
         && !text.contains(|c: char| c.is_control() || c.is_whitespace() || "<>".contains(c))
@@ -98,7 +99,8 @@ fn bracketed(value: &Value, between: &str) -> Option<String> {
     Some(value.as_array()?.iter().map(one).collect::<Option<Vec<_>>>()?.join(between))
 }
 
-/// A draft may have addresses that are not finished, but none that could be read as two.
+/// Formats an address list. A draft may contain incomplete addresses, but not an address that could
+/// be parsed as two.
 fn people(groups: Vec<Group>) -> Option<String> {
     let mut list = Vec::new();
     for Group { name, addresses } in groups {

@@ -1,9 +1,10 @@
-//! Styles of a message, without anything that asks for an address of its choice.
+//! Sanitises the CSS of a message so that it cannot request a URL of the sender's choice.
 //!
-//! The policy of the view forbids other hosts but not our own, so every function is looked at here. That is done on what is written
-//! out, where no comment or escape is left to hide a name.
+//! The Content Security Policy of the view blocks other hosts but not this server, so every CSS
+//! function is checked here. The check runs on the output, where no comment or escape remains that
+//! could hide a function name.
 
-/// Functions that ask for nothing. Without a name it is a bracket.
+/// The CSS functions that load no resources. The empty name stands for a plain parenthesis.
 const FUNCTIONS: [&str; 44] = [
     "",
     "and",
@@ -51,17 +52,18 @@ const FUNCTIONS: [&str; 44] = [
     "cubic-bezier",
 ];
 
-/// What is done to styles besides.
+/// Transformations that are applied in addition to sanitising.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Manner {
-    /// Rules for a dark screen hold.
+    /// Whether rules for the dark colour scheme apply.
     pub(super) is_dark: bool,
     pub(super) without_colours: bool,
-    /// Everything stays where it stands in the text.
+    /// Whether positioning properties are removed, so that all elements stay in the normal flow.
     pub(super) in_place: bool,
 }
 
-/// `picture` gives the address that stands for one in the styles, of characters that need no quotes.
+/// Sanitises a style sheet or a style attribute. `resolve_image` returns the replacement for a URL,
+/// which must consist of characters that need no quoting.
 pub(super) fn cleaned(
     css: &str,
     manner: Manner,
@@ -90,7 +92,7 @@ pub(super) fn cleaned(
     out.split_inclusive([';', '{', '}']).map(|piece| declared(piece, manner)).collect()
 }
 
-/// Without comments, `<`, and escapes of what could be part of a name.
+/// Removes comments, `<`, and escapes of characters that could be part of a function name.
 fn unescaped(css: &str) -> String {
     let css = css.replace("<!--", " ").replace("-->", " ");
     let (mut out, mut rest) = (String::with_capacity(css.len()), css.as_str());
@@ -111,7 +113,8 @@ fn unescaped(css: &str) -> String {
                 out.extend(code.filter(|c| !c.is_ascii()));
                 rest = &rest[digits..];
             }
-            // what stood between the two is gone, and no comment may come of that
+            // Text between the two characters has been removed, and they must not combine into the
+            // start of a comment.
             '*' if out.ends_with('/') => out.push_str(" *"),
             '<' | '\0' => out.push(' '),
             c => out.push(c),
@@ -120,7 +123,8 @@ fn unescaped(css: &str) -> String {
     out
 }
 
-/// Without other sheets and fonts: the policy would refuse them, and the browser would report that.
+/// Removes `@import` and `@font-face` rules. The Content Security Policy would block them, and the
+/// browser would report the violation.
 fn without_rules(css: &str) -> String {
     let lower = css.to_ascii_lowercase();
     let (mut out, mut at) = (String::with_capacity(css.len()), 0);
@@ -134,7 +138,7 @@ fn without_rules(css: &str) -> String {
         let length = match () {
             () if rest.starts_with("@font-face") => behind(0, '}'),
             () if rest.starts_with("@import") => {
-                // addresses of fonts have semicolons in them
+                // Font URLs contain semicolons.
                 let open = rest.find([';', '(', '"', '\'']).unwrap_or(0);
                 match rest.as_bytes()[open] {
                     b'(' => behind(behind(open, ')'), ';'),
@@ -149,25 +153,25 @@ fn without_rules(css: &str) -> String {
                 continue;
             }
         };
-        // what is left on both sides makes no new name
+        // The space prevents the surrounding text from forming a new name.
         out.push(' ');
         at += length;
     }
     out + &css[at..]
 }
 
-/// A declaration, or what stands before a block, with the sign that ends it.
+/// Filters one declaration or rule prelude, including its terminating character.
 fn declared(piece: &str, manner: Manner) -> String {
     let lower = piece.to_ascii_lowercase();
     let (name, value) = lower.split_once(':').unwrap_or_default();
     let is_placing = manner.in_place
         && matches!(name.trim(), "position" | "z-index" | "transform" | "translate");
-    // a value may have braces too
+    // A declaration value can also contain braces.
     if piece.ends_with('{') && !is_placing {
         if !lower.contains("prefers-color-scheme") {
             return piece.to_owned();
         }
-        // what the page says counts, not the system
+        // The web UI's colour scheme applies, not the operating system's.
         let holds = |is_dark| if is_dark == manner.is_dark { "min-width:0" } else { "max-width:0" };
         let tight = lower.replace(": ", ":");
         return tight
@@ -175,7 +179,8 @@ fn declared(piece: &str, manner: Manner) -> String {
             .replace("prefers-color-scheme:light", holds(false));
     }
     let is_dropped = match name.trim() {
-        // the frame is as high as what is in it
+        // The frame takes the height of its content, so heights relative to the viewport are
+        // removed.
         "height" | "min-height" => value.contains("vh"),
         "color-scheme" => true,
         _ if is_placing => true,
@@ -188,7 +193,7 @@ fn declared(piece: &str, manner: Manner) -> String {
     }
 }
 
-/// Whether styles choose a colour for text or for what is behind it.
+/// Returns whether the CSS sets a text colour or a background.
 pub(super) fn has_colours(css: &str) -> bool {
     let names = css.split([';', '{', '}']).filter_map(|piece| piece.split_once(':'));
     names

@@ -1,4 +1,5 @@
-//! The text of messages as a document for a frame, as HTML for an editor, and as words.
+//! Renders message bodies as an HTML document for a frame, as HTML for the editor, and as plain
+//! text.
 
 use std::{borrow::Cow, collections::HashSet, sync::LazyLock};
 
@@ -15,7 +16,8 @@ use super::{
 };
 use crate::mail::message::{Letter, fields};
 
-/// Bytes of text that are shown at first, and when all is asked for.
+/// The number of bytes of text that are displayed initially. `FULL_TEXT_LIMIT` applies when the
+/// user requests the full message.
 const FIRST: usize = 500_000;
 pub(super) const WHOLE: usize = 5_000_000;
 
@@ -62,21 +64,23 @@ fn sanitiser() -> Builder<'static> {
     builder
 }
 
-/// How a document is wanted.
+/// Options for rendering a document.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Look {
     pub(crate) remote: bool,
-    /// 1: where the message can be; 2: in any case.
+    /// The dark mode: 0 is off, 1 applies if the message is compatible with it, and 2 applies
+    /// always.
     pub(crate) dark: u8,
     pub(crate) whole: bool,
     pub(crate) print: bool,
     pub(crate) is_german: bool,
 }
 
-/// A document that messages are added to.
+/// An HTML document to which messages are appended.
 pub(crate) struct Document {
     look: Look,
-    /// It has several messages, whose style sheets would spoil each other.
+    /// Whether the document has several messages. Their style sheets would interfere with each
+    /// other and are omitted.
     is_thread: bool,
     title: String,
     body: String,
@@ -104,7 +108,7 @@ impl Document {
     pub(crate) fn add(&mut self, letter: &Letter, place: &Place) {
         let (look, envelope) = (self.look, &letter.structure.envelope);
         let subject = fields::text(envelope.subject.as_deref().unwrap_or_default());
-        // what is passed on is no history
+        // Forwarded content is not collapsed as quoted text.
         let is_passed_on =
             ["fw:", "fwd:", "wg:"].iter().any(|start| subject.to_lowercase().starts_with(start));
         let options = Options {
@@ -190,7 +194,7 @@ impl Document {
     }
 }
 
-/// All parts that are shown, tidied but not yet sanitised.
+/// Returns the rewritten HTML of all displayed parts. The result has not been sanitised yet.
 fn text(letter: &Letter, tidy: &mut Tidy<'_, '_>) -> String {
     let mut out = String::new();
     for leaf in letter.lists().html {
@@ -231,7 +235,7 @@ pub(crate) fn survey(letter: &Letter) -> Survey {
     tidy.pictures.survey
 }
 
-/// For an editor, which is part of our own page.
+/// Returns sanitised HTML for quoting in the editor, which is part of the web UI's own document.
 pub(crate) fn quoted(letter: &Letter, place: &Place) -> String {
     let manner = Manner { in_place: true, ..Manner::default() };
     let options = Options { manner, for_editor: true, ..Options::default() };
@@ -239,7 +243,7 @@ pub(crate) fn quoted(letter: &Letter, place: &Place) -> String {
     FOR_EDITOR.clean(&text(letter, &mut tidy)).to_string()
 }
 
-/// The text on one line.
+/// Returns the body as plain text with all white space collapsed to single spaces.
 pub(crate) fn words(letter: &Letter) -> String {
     let mut out = String::new();
     for leaf in letter.lists().text.iter().filter(|leaf| leaf.part.kind == "text") {

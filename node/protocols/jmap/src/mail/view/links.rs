@@ -1,4 +1,4 @@
-//! Where links lead, and whether they say so.
+//! Validates link targets and detects misleading links.
 
 use ammonia::{Url, url::quirks::domain_to_unicode};
 use posthouse_filter::sender::is_related;
@@ -9,12 +9,13 @@ pub(super) fn target(href: &str) -> Option<Url> {
     Url::parse(href).ok().filter(|url| SCHEMES.contains(&url.scheme()))
 }
 
-/// Whether somebody who reads this text would expect another host.
+/// Returns whether the link text suggests a host other than the target, or the target's host name
+/// mixes scripts.
 pub(super) fn misleads(text: &str, host: &str) -> bool {
     named(text).is_some_and(|named| !is_related(&named, host)) || is_mixed(host)
 }
 
-/// The host of a text that looks like an address of the web.
+/// Returns the host in a link text that looks like a URL.
 fn named(text: &str) -> Option<String> {
     let text = text.trim().to_lowercase();
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
@@ -30,7 +31,8 @@ fn named(text: &str) -> Option<String> {
     Url::parse(&format!("https://{host}")).ok()?.host_str().map(str::to_owned)
 }
 
-/// Latin letters beside Greek or Cyrillic ones, which look alike.
+/// Returns whether a label of the host name mixes Latin letters with similar-looking Greek or
+/// Cyrillic letters.
 fn is_mixed(host: &str) -> bool {
     let is_mixed = |label: &str| {
         label.contains(|c: char| c.is_ascii_alphabetic())

@@ -1,4 +1,4 @@
-//! The pictures that the text of a message names, and the addresses that stand for them.
+//! Resolves the images that a message body refers to and generates local URLs for them.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -6,15 +6,15 @@ use ammonia::Url;
 
 use crate::mail::message::{Leaf, Letter, content_id};
 
-/// Most remote pictures of a message.
+/// The maximum number of remote images in one message.
 const MAX_REMOTE: usize = 500;
 
-/// Where a message is to be had.
+/// The account and blob id of a message, from which the URLs of its parts are built.
 #[derive(Clone, Default)]
 pub(crate) struct Place {
     pub(crate) account: String,
     pub(crate) blob: String,
-    /// Whether the viewer may have remote pictures.
+    /// Whether the viewer is allowed to load remote images.
     pub(crate) allows_remote: bool,
 }
 
@@ -24,18 +24,18 @@ impl Place {
     }
 }
 
-/// What the text of a message names.
+/// The images that a message body refers to.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// Numbers of parts.
+    /// The numbers of the referenced parts.
     pub(crate) named: BTreeSet<usize>,
     pub(crate) remote: BTreeSet<Url>,
 }
 
 pub(super) enum Picture {
-    /// Its Content-ID and its address.
+    /// A part of the message, with its Content-ID and download URL.
     Part(String, String),
-    /// It is all in this address.
+    /// A `data:` URL.
     Data(String),
     Remote(Url),
 }
@@ -44,7 +44,7 @@ pub(super) struct Pictures<'a> {
     letter: &'a Letter,
     place: &'a Place,
     parts: HashMap<String, Leaf<'a>>,
-    /// Hash of the message, if remote ones are shown.
+    /// The hash of the message, if remote images are displayed.
     key: Option<[u8; 32]>,
     pub(super) survey: Survey,
 }
@@ -93,13 +93,13 @@ impl<'a> Pictures<'a> {
         self.survey.remote.contains(&url).then_some(Picture::Remote(url))
     }
 
-    /// Of a part that is a picture.
+    /// Returns the download URL of a part if the part is an image.
     pub(super) fn address_of(&self, leaf: Leaf<'_>) -> Option<String> {
         let (kind, blob) = (self.letter.picture_type(leaf.part)?, self.place.blob_of(leaf.number));
         Some(format!("/jmap/download/{}/{blob}/picture?type={kind}", self.place.account))
     }
 
-    /// What a browser is to ask for; `None` while it is blocked.
+    /// Returns the URL that the browser should request, or `None` if the image is blocked.
     pub(super) fn address(&mut self, source: &str) -> Option<String> {
         match self.find(source)? {
             Picture::Part(_, address) | Picture::Data(address) => Some(address),
@@ -115,12 +115,13 @@ pub(super) fn key(letter: &Letter) -> [u8; 32] {
     blake3::hash(&letter.bytes).into()
 }
 
-/// Stands for a remote picture. It depends on all of the message, so no message can name its own pictures by it.
+/// Returns the token that identifies a remote image in a proxy URL. It depends on the entire
+/// message, so a message cannot contain the tokens of its own images.
 pub(super) fn mark(key: &[u8; 32], url: &Url) -> String {
     blake3::keyed_hash(key, url.as_str().as_bytes()).to_hex()[..32].to_owned()
 }
 
-/// Without `%40` and the like (RFC 2392).
+/// Decodes the percent-encoding of a `cid:` URL (RFC 2392).
 fn unescaped(text: &str) -> String {
     let encoded = text.replace('=', "=3D").replace('%', "=");
     String::from_utf8_lossy(&posthouse_mime::quoted_printable(encoded.as_bytes())).into_owned()

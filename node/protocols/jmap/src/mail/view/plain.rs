@@ -1,11 +1,12 @@
-//! Plain text as HTML: lines that find their own direction, quotations, links.
+//! Converts plain text to HTML, with automatic text direction per line, block quotes and links.
 
 use super::tags::escaped;
 
-/// Deepest quotation that is shown as one.
+/// The maximum quote depth that is rendered as nested block quotes.
 const MAX_LEVEL: usize = 12;
 
-/// `flowed`: lines that end with a space go on (RFC 3676), with or without it.
+/// Converts plain text to HTML. `flowed` is `Some` for `format=flowed` (RFC 3676) and holds the
+/// value of `delsp`.
 pub(super) fn html(text: &str, flowed: Option<bool>) -> String {
     let mut out = String::from("<div style=\"white-space:pre-wrap;overflow-wrap:anywhere\">");
     let (mut level, mut lines) = (0, text.trim_end().lines().map(quoted).peekable());
@@ -32,7 +33,7 @@ pub(super) fn html(text: &str, flowed: Option<bool>) -> String {
     out + &"</blockquote>".repeat(level) + "</div>"
 }
 
-/// How often a line is quoted, and the rest of it.
+/// Returns the quote depth of a line and the text after the quote markers.
 fn quoted(mut line: &str) -> (usize, &str) {
     let mut depth = 0;
     while let Some(rest) = line.strip_prefix('>').filter(|_| depth < MAX_LEVEL) {

@@ -1,4 +1,4 @@
-//! Pictures on other servers, fetched for whoever reads a message that names them.
+//! Proxies remote images for a user who reads a message that refers to them.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -31,12 +31,13 @@ const TIME: Duration = Duration::from_secs(10);
 const MAX_BYTES: usize = 10_000_000;
 const REDIRECTS: usize = 3;
 
-/// The way to other servers. It checks nothing: that is done here.
+/// The HTTP client for remote images. It performs no access checks; this module does.
 pub trait Web: Send + Sync {
-    /// The addresses of a host.
+    /// Resolves a host name to its IP addresses.
     fn addresses<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Vec<IpAddr>>;
 
-    /// Asks this very address, follows no redirect, and gives up beyond `most` bytes.
+    /// Sends a GET request to exactly this address. The client follows no redirects and aborts
+    /// after `max_bytes` bytes.
     fn get(
         &self,
         address: SocketAddr,
@@ -66,7 +67,7 @@ pub(crate) async fn picture(
             tokio::time::timeout(TIME, fetch(&context, named.await.ok()??)).await.ok()??;
         Some((shown_type(&bytes).filter(|kind| kind.starts_with("image/"))?, bytes))
     };
-    // one answer for all causes: nobody finds out by it what is behind an address
+    // All failures return the same response, so that the proxy cannot be used to probe addresses.
     let Some((kind, bytes)) = fetching.await else {
         return problem(StatusCode::NOT_FOUND, "the picture is not available");
     };
@@ -89,7 +90,8 @@ async fn fetch(context: &Context, mut url: Url) -> Option<Bytes> {
     None
 }
 
-/// The name is looked up once, and the addresses that were checked are those that are connected to.
+/// Fetches a URL without following redirects. The host name is resolved once, and connections are
+/// made only to the addresses that were checked.
 async fn ask(context: &Context, url: &Url) -> Option<http::Response<Bytes>> {
     let port = url.port_or_known_default()?;
     let has_user = !url.username().is_empty() || url.password().is_some();
@@ -106,7 +108,7 @@ async fn ask(context: &Context, url: &Url) -> Option<http::Response<Bytes>> {
         let ours = ours(context).await;
         addresses.retain(|address| !ours.contains(&address.to_canonical()));
     }
-    // more networks lack a way out by IPv6
+    // IPv4 is tried first, because more networks lack outbound IPv6.
     addresses.sort_by_key(IpAddr::is_ipv6);
     let uri: Uri = url.as_str().split('#').next()?.parse().ok()?;
     for address in addresses.into_iter().take(3) {
@@ -119,7 +121,7 @@ async fn ask(context: &Context, url: &Url) -> Option<http::Response<Bytes>> {
     None
 }
 
-/// Addresses of the nodes, which may be public ones.
+/// Returns the addresses of the cluster's nodes, which may be public addresses.
 async fn ours(context: &Context) -> Vec<IpAddr> {
     let mut hosts = std::collections::BTreeSet::from([context.host.clone()]);
     for node in context.directory.nodes() {

@@ -1,19 +1,19 @@
-//! HTML as a row of tags and text, in time that grows with its length only.
+//! Splits HTML into tags and text in linear time.
 
 use mail_parser::decoders::html::add_html_token;
 
-/// Elements of which nothing is shown, nor of what is in them.
+/// The elements that are skipped together with their content.
 const SKIPPED: [&str; 13] = [
     "script", "style", "title", "textarea", "iframe", "noembed", "noframes", "template", "svg",
     "math", "select", "xml", "object",
 ];
-/// Most attributes of a tag that are read.
+/// The maximum number of attributes that are read from one tag.
 const MAX_ATTRIBUTES: usize = 40;
 
 pub(super) enum Token<'a> {
-    /// With its character references.
+    /// Text with its character references still encoded.
     Text(&'a str),
-    /// Names are in lower case, values decoded.
+    /// A start tag. Names are in lower case and attribute values are decoded.
     Start(&'a str, Vec<(&'a str, String)>),
     End(&'a str),
     Style(&'a str),
@@ -21,10 +21,10 @@ pub(super) enum Token<'a> {
 
 pub(super) struct Tokens<'a> {
     html: &'a str,
-    /// The same in lower case.
+    /// A lower-case copy of `html`.
     lower: &'a str,
     at: usize,
-    /// Skipped elements that nothing ends from here on.
+    /// The skipped elements for which the rest of the input has no end tag.
     endless: Vec<&'a str>,
 }
 
@@ -37,7 +37,8 @@ impl<'a> Tokens<'a> {
         &self.lower[self.at..]
     }
 
-    /// Goes to the next byte that stops it, which is ASCII or follows such a one, and says where it was.
+    /// Advances to the next byte for which `is_stop` is true and returns the range that it passed.
+    /// That byte must be ASCII or follow an ASCII byte, so that it is on a character boundary.
     fn until(&mut self, stops: impl Fn(u8) -> bool) -> std::ops::Range<usize> {
         let from = self.at;
         self.at += self.rest().bytes().position(stops).unwrap_or(self.rest().len());
@@ -54,7 +55,7 @@ impl<'a> Tokens<'a> {
         self.at += self.rest().find(end).map_or(self.rest().len(), |at| at + end.len());
     }
 
-    /// Name and attributes, from the name on.
+    /// Parses the name and attributes of a tag, starting at the name.
     fn tag(&mut self) -> (&'a str, Vec<(&'a str, String)>) {
         let ends = |byte: u8| byte.is_ascii_whitespace() || matches!(byte, b'/' | b'>');
         let (html, lower) = (self.html, self.lower);
@@ -86,7 +87,7 @@ impl<'a> Tokens<'a> {
         }
     }
 
-    /// Goes over what is in an element.
+    /// Advances past the content of an element and returns that content.
     fn content(&mut self, name: &'a str) -> &'a str {
         let from = self.at;
         let end = (!self.endless.contains(&name)).then(|| self.rest().find(&format!("</{name}")));
@@ -132,7 +133,7 @@ impl<'a> Iterator for Tokens<'a> {
     }
 }
 
-/// Without character references.
+/// Decodes character references.
 pub(super) fn decoded(text: &str) -> String {
     let mut pieces = text.split('&');
     let mut out = pieces.next().unwrap_or_default().to_owned();
@@ -144,7 +145,7 @@ pub(super) fn decoded(text: &str) -> String {
     out
 }
 
-/// As text or as the value of an attribute in double quotes.
+/// Escapes `text` for use as HTML text or as a double-quoted attribute value.
 pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -24,7 +24,7 @@ fn body(kind: &str, text: &str) -> String {
     shown(kind, text, Look::default()).split_once("<body>").unwrap().1.to_owned()
 }
 
-/// Nothing in it runs, and nothing is asked for.
+/// Asserts that the HTML runs no scripts and loads no resources.
 fn assert_harmless(html: &str, source: &str) {
     let lower = html.to_ascii_lowercase();
     let is_quiet = |css: &str| {

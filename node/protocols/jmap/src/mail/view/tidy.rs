@@ -1,7 +1,9 @@
-//! HTML of a stranger, written anew: known tags only, properly nested, of bounded depth and weight.
+//! Rewrites untrusted HTML so that it has only known tags, proper nesting, and bounded depth and
+//! parsing cost.
 //!
-//! A parser that follows the standard takes time and memory without bounds for some inputs. What is written here costs it little, and
-//! has our addresses for pictures. The sanitiser has the last word all the same.
+//! A standards-compliant parser needs unbounded time and memory for some inputs. The output of this
+//! module is cheap to parse and uses local URLs for images. The sanitiser still runs on the output
+//! and makes the final decision.
 
 use super::{
     css::{self, Manner},
@@ -10,7 +12,6 @@ use super::{
     tags::{Token, Tokens, decoded, escaped},
 };
 
-/// Tags within a line.
 pub(super) const INLINE: [&str; 31] = [
     "a", "abbr", "b", "bdi", "bdo", "big", "cite", "code", "del", "dfn", "em", "font", "i", "ins",
     "kbd", "mark", "nobr", "q", "rt", "ruby", "s", "samp", "small", "span", "strike", "strong",
@@ -44,11 +45,11 @@ pub(super) const BLOCKS: [&str; 26] = [
     "section",
     "ul",
 ];
-/// From the outermost to the innermost.
+/// The table elements, from the outermost to the innermost.
 pub(super) const TABLES: [&str; 9] =
     ["table", "tbody", "thead", "tfoot", "tr", "td", "th", "caption", "colgroup"];
 pub(super) const EMPTY: [&str; 5] = ["br", "col", "hr", "img", "wbr"];
-/// Attributes that are taken as they are.
+/// The attributes that are copied unchanged.
 pub(super) const ATTRIBUTES: [&str; 25] = [
     "align",
     "alt",
@@ -77,22 +78,23 @@ pub(super) const ATTRIBUTES: [&str; 25] = [
     "width",
 ];
 const MAX_DEPTH: usize = 200;
-/// What a tag costs, where a byte of the source costs 1 and [`Tidy::budget`] is so many times the bytes that are shown.
+/// The cost of one tag, where a byte of source costs 1. [`HtmlRewriter::budget`] is `BUDGET_FACTOR`
+/// times the limit on displayed bytes.
 const TAG: usize = 96;
 const TIMES: usize = 8;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Options<'a> {
     pub(super) manner: Manner,
-    /// With style sheets, classes and ids.
+    /// Whether style sheets, classes and ids are kept.
     pub(super) sheets: bool,
-    /// Pictures say what they were.
+    /// Whether images keep their original source in a `data-cid` or `data-src` attribute.
     pub(super) for_editor: bool,
-    /// Quoted history is folded, under these words.
+    /// If set, quoted text is collapsed under this label.
     pub(super) fold: Option<&'a str>,
 }
 
-/// What was seen on the way.
+/// The properties of the HTML that were detected while it was rewritten.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Seen {
     pub(super) is_cut: bool,
@@ -103,19 +105,20 @@ pub(super) struct Seen {
 
 struct Open {
     name: &'static str,
-    /// Bytes of an inline tag: a parser may repeat it in every block that follows.
+    /// The cost of an inline tag in bytes. A parser may repeat the tag in every following block.
     weight: usize,
-    /// Its end has come while a block in it was open.
+    /// Whether the end tag arrived while a block inside the element was still open.
     is_overdue: bool,
 }
 
-/// Quoted history, by places in what is written.
+/// A range of the output that contains quoted text.
 struct Quote {
     from: usize,
     to: Option<usize>,
-    /// So many elements are around it.
+    /// The number of enclosing elements.
     depth: usize,
-    /// Otherwise it goes on to the end of the one around it.
+    /// Whether the quote is a single element. Otherwise it extends to the end of the enclosing
+    /// element.
     is_element: bool,
 }
 
@@ -123,17 +126,18 @@ pub(super) struct Tidy<'a, 'p> {
     options: Options<'a>,
     pub(super) pictures: Pictures<'p>,
     pub(super) seen: Seen,
-    /// Bytes of source that may still be read.
+    /// The number of source bytes that may still be read.
     room: usize,
     budget: usize,
     out: String,
     open: Vec<Open>,
-    /// What goes into `out` at the end, and where.
+    /// The texts that are inserted into `out` at the end, each with its offset.
     later: Vec<(usize, String)>,
-    /// Of the open link: where attributes may be added, its host, and its text so far.
+    /// For the open link: the offset at which attributes can be inserted, the target host, and the
+    /// link text so far.
     link: Option<(usize, String, String)>,
     quotes: Vec<Quote>,
-    /// Where the first and the last words are.
+    /// The output offsets of the first and the last non-blank text.
     words: Option<(usize, usize)>,
     body: Option<String>,
 }
@@ -160,13 +164,13 @@ impl<'a, 'p> Tidy<'a, 'p> {
         self.options.for_editor
     }
 
-    /// As much of a text as there is still room for.
+    /// Truncates `text` to the remaining input limit.
     pub(super) fn fitting<'t>(&mut self, text: &'t str) -> &'t str {
         self.seen.is_cut |= text.len() > self.room;
         &text[..text.floor_char_boundary(self.room)]
     }
 
-    /// One part of the message, in an element that stands for its body.
+    /// Rewrites one message part and wraps it in a `div` that replaces its `body` element.
     pub(super) fn part(&mut self, html: &str) -> String {
         let html = self.fitting(html);
         self.room -= html.len();
@@ -281,7 +285,8 @@ impl<'a, 'p> Tidy<'a, 'p> {
         }
     }
 
-    /// Closes what a tag ends without saying so. `false`: it cannot stand here.
+    /// Closes the elements that a start tag ends implicitly. Returns `false` if the tag is not
+    /// allowed here.
     fn make_way(&mut self, name: &str) -> bool {
         let last =
             |open: &[Open], names: &[&str]| open.iter().rposition(|one| names.contains(&one.name));
@@ -332,7 +337,7 @@ impl<'a, 'p> Tidy<'a, 'p> {
         self.close_above(at - overdue);
     }
 
-    /// Until so many elements are open.
+    /// Closes elements until only `depth` remain open.
     fn close_above(&mut self, depth: usize) {
         while self.open.len() > depth {
             let Some(Open { name, .. }) = self.open.pop() else { return };
@@ -363,7 +368,7 @@ impl<'a, 'p> Tidy<'a, 'p> {
         let is_element = name == "blockquote" && value("type") == "cite"
             || has_class("gmail_quote")
             || has_class("yahoo_quoted");
-        // Outlook draws a line, and all that follows is history
+        // Outlook inserts a separator, and everything after it is quoted text.
         let is_line = matches!(value("id"), "appendonsend" | "divRplyFwdMsg")
             || name == "div" && value("style").starts_with("border:none;border-top:solid #");
         if is_element || is_line {
@@ -376,7 +381,8 @@ impl<'a, 'p> Tidy<'a, 'p> {
         }
     }
 
-    /// Folds the last quotation, unless there is nothing above it or it is one of several that are answered.
+    /// Collapses the last quote, unless no text precedes it or the reply is interleaved with the
+    /// quoted text.
     fn fold(&mut self) {
         let (quotes, words) = (std::mem::take(&mut self.quotes), self.words.take());
         let (Some(label), Some(quote), Some((first, last))) =

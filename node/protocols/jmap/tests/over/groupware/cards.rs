@@ -1,4 +1,4 @@
-//! Address books.
+//! Tests of address books and contact cards.
 
 use posthouse_directory::{Account, Change, Kind, State, User};
 use serde_json::json;

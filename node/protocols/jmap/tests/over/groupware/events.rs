@@ -1,4 +1,4 @@
-//! One's own calendars, tasks and notes.
+//! Tests of a user's own calendars, tasks and notes.
 
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request};
 use serde_json::json;
@@ -43,7 +43,7 @@ async fn a_weekly_meeting_keeps_its_hour_over_the_change_of_the_clocks() {
     assert_eq!(anna.get(&id).await["recurrenceOverrides"], overrides);
     assert_eq!(anna.find(json!({ "text": "LAST" })).await, json!([id]));
 
-    // dates follow their series in all that is not their own
+    // Occurrences inherit every property that they do not override.
     anna.change(&id, json!({ "title": "Review", "start": "2090-03-13T08:00:00" })).await;
     let dates = anna.dates("2090-03-01", "2090-05-01").await;
     assert_eq!(all(&dates, "title"), ["Review", "Review", "Last"]);
@@ -78,7 +78,7 @@ async fn a_change_keeps_all_else_that_a_phone_has_written() {
         (&record["timeZone"], &record["duration"]),
         (&json!("Europe/Berlin"), &json!("PT1H"))
     );
-    // sent back whole, as simple clients do
+    // The whole record is sent back, as simple clients do.
     record["title"] = json!("Kaffee");
     record["alerts"]["1"]["trigger"]["offset"] = json!("-PT10M");
     let mut people = record["participants"].as_object_mut().unwrap().values_mut();
@@ -213,7 +213,7 @@ async fn changes_are_told_across_calendars_and_moves() {
         "stateMismatch"
     );
 
-    // two at once lose nothing
+    // Two concurrent updates both take effect.
     tokio::join!(
         anna.change(&made, json!({ "title": "A" })),
         anna.change(&made, json!({ "description": "B" }))
@@ -299,7 +299,7 @@ async fn a_week_reads_only_what_the_store_places_in_it() {
     let site = Site::new().await;
     let anna = desk(&site.anna, &site.anna, "CalendarEvent");
     let calendar = anna.of("Calendar").first().await;
-    // whoever reads it finds it in both years
+    // The event recurs in both years, but it is indexed only for 2080.
     let other_year = OF_PHONE.replace("2090", "2080");
     let endless = other_year.replace(";COUNT=3", "");
     super::put_as(&site, (&site.anna, &calendar), "a.ics", (&endless, &other_year)).await;

@@ -1,4 +1,4 @@
-//! Calendars of colleagues and of rooms.
+//! Tests of shared calendars and room calendars.
 
 use posthouse_directory::{Deputy, Kind, ResourceInfo, State};
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ async fn ben_sees_and_changes_only_what_anna_gives_him() {
     put(&site, (&site.anna, &shared), "no.ics", declined).await;
     let rename = |id: &str| json!({ "update": { id: { "title": "Mine" } }, "destroy": [id] });
 
-    // her ids mean nothing in his account, and her account is not there for him
+    // Anna's ids are not valid in Ben's account, and her account does not exist for him.
     let own = desk(&site.ben, &site.ben, "CalendarEvent");
     own.make(event(&own.of("Calendar").first().await, json!({}))).await;
     assert!(own.get(&open).await.is_null());
@@ -107,7 +107,7 @@ async fn ben_sees_and_changes_only_what_anna_gives_him() {
         "{invitation}"
     );
 
-    // what she moves out of his sight does not stay with him
+    // When Anna moves an event to a calendar that Ben cannot see, his client must resynchronise.
     let state = ben.state().await;
     anna.change(&open, json!({ "calendarIds": { &closed: true } })).await;
     assert_eq!(

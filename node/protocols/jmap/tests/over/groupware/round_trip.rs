@@ -1,4 +1,5 @@
-//! Whatever a record says is read back, in a new text and in one that said something else.
+//! Round-trip tests: every property of a record is read back unchanged, both from new content and
+//! from content that was updated.
 
 use posthouse_groupware::{
     Calendar, Card, Zones, facts,
@@ -8,7 +9,7 @@ use posthouse_store::ObjectKind;
 use rand::{prelude::*, rngs::StdRng};
 use serde_json::{Value, json};
 
-/// With all that means something in a line.
+/// Returns random text that includes the characters that are special in a content line.
 fn words(random: &mut StdRng) -> String {
     let pieces = [
         "a",
@@ -31,7 +32,7 @@ fn words(random: &mut StdRng) -> String {
     format!("<{}>", (0..count).map(|_| *pieces.choose(random).unwrap()).collect::<String>())
 }
 
-/// Some of these properties.
+/// Returns a random subset of the properties in `all`, plus those in `always`.
 fn some(random: &mut StdRng, mut all: Value, always: Value) -> Value {
     all.as_object_mut().unwrap().retain(|_, _| random.random_bool(0.6));
     super::with(all, always)

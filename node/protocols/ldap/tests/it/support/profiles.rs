@@ -1,24 +1,25 @@
-//! What mail clients, Macs and printers send, written down from public descriptions of them, and what they must get. Replayed here and, by
-//! OpenLDAP's tools, against a whole node.
+//! The searches that mail clients, Macs and printers send, taken from their public documentation,
+//! with the expected results. They are replayed by these tests and, with the OpenLDAP tools,
+//! against a complete node.
 
 use ldap3::Scope;
 
 pub(crate) const BASE: &str = "dc=example,dc=test";
 
-/// One search of a client.
+/// One search that a client sends.
 pub(crate) struct Sent {
     pub(crate) client: &'static str,
     pub(crate) base: &'static str,
     pub(crate) scope: Scope,
     pub(crate) filter: &'static str,
     pub(crate) attributes: &'static [&'static str],
-    /// Beginnings of the names of entries that it finds.
+    /// The DN prefixes of the entries that the search must return.
     pub(crate) finds: &'static [&'static str],
-    /// Of the first of them: what the client shows.
+    /// The attribute values that the client displays for the first entry.
     pub(crate) shows: &'static [(&'static str, &'static str)],
 }
 
-/// Attributes that Outlook asks for (MS-OXLDAP §2.2).
+/// The attributes that Outlook requests (MS-OXLDAP §2.2).
 const OUTLOOK: &[&str] = &[
     "cn",
     "commonName",
@@ -48,7 +49,7 @@ const OUTLOOK: &[&str] = &[
     "thumbnailPhoto",
 ];
 
-/// Attributes that Apple's Address Book and Contacts ask for.
+/// The attributes that Apple Address Book and Contacts request.
 const CONTACTS: &[&str] = &[
     "givenName",
     "sn",
@@ -74,7 +75,7 @@ const CONTACTS: &[&str] = &[
     "IMHandle",
 ];
 
-/// Attributes of Thunderbird's default map.
+/// The attributes in Thunderbird's default attribute map.
 const THUNDERBIRD: &[&str] = &[
     "givenName",
     "sn",

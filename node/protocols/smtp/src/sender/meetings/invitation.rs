@@ -1,4 +1,4 @@
-//! What a message says about a meeting, and who has written it, as far as that is proven.
+//! Extracts the iTIP content of a message and determines how well its author is authenticated.
 
 use std::sync::Arc;
 
@@ -14,27 +14,28 @@ use posthouse_mime::{Header, addresses, has_calendar, has_winmail, is_winmail_me
 use super::unchanged;
 use crate::sender::signing::is_of_user;
 
-/// What is in a message.
+/// The calendar content of a message.
 pub(crate) enum Found {
-    /// Nothing for calendars.
+    /// The message has no calendar content.
     Nothing,
-    /// Something that no calendar gets, and what the history says of that.
+    /// The content cannot be applied to a calendar. The string is the tracking note.
     Unread(String),
     Invitation(Arc<Invitation>),
 }
 
-/// An invitation, an answer or a cancellation.
+/// An iTIP request, reply or cancellation.
 pub(crate) struct Invitation {
     text: String,
     pub(super) uid: String,
-    /// What From says.
+    /// The address in the From field.
     pub(super) address: String,
-    /// What Sender says.
+    /// The address in the Sender field.
     sender: Option<String>,
-    /// In whose name the event speaks.
+    /// The calendar user on whose behalf the iTIP message is sent.
     author: Option<String>,
     is_answer: bool,
-    /// It invites, answers or cancels, and is not just a file with an event.
+    /// The method is REQUEST, REPLY or CANCEL, as opposed to an attached file that contains an
+    /// event.
     pub(super) is_scheduling: bool,
     pub(super) is_private: bool,
     pub(super) is_colleague: bool,
@@ -42,12 +43,12 @@ pub(crate) struct Invitation {
 }
 
 impl Found {
-    /// Whether it is worth taking a message apart.
+    /// Returns whether the message may have calendar content and is worth parsing.
     pub(super) fn is_possible(message: &[u8]) -> bool {
         has_calendar(message) || has_winmail(message)
     }
 
-    /// Takes the whole message apart.
+    /// Parses the whole message.
     pub(super) fn of(message: &[u8]) -> Self {
         let found = match posthouse_mime::calendar(message) {
             Some(text) => Invitation::of(&Header::of(message), text),
@@ -78,12 +79,13 @@ impl Invitation {
         let is_proven = proven.is_some_and(|domain| {
             host == domain || host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'))
         });
-        // who sends a message again answers for the Resent fields alone: nobody has checked its From
+        // A user who resends a message is responsible only for the Resent fields, so From has not
+        // been verified.
         let is_resent = first("Resent-From").is_some() || first("Resent-Sender").is_some();
         let by_user = is_of_user(header);
         let calendar = Calendar::parse(text.as_bytes()).map_err(|error| error.to_string())?;
         let is_method = |method: &str| calendar.whole().says("METHOD", method);
-        // tasks and notes of others are only shown
+        // Tasks and journal entries from others are not applied to the calendar.
         let uid = calendar.uid().filter(|_| calendar.items().all(|item| item.is("VEVENT")));
         Ok(Self {
             uid: uid.ok_or_else(|| Ignored::NoEvent.to_string())?,
@@ -103,7 +105,8 @@ impl Invitation {
         Calendar::parse(self.text.as_bytes()).map_err(|error| error.to_string())
     }
 
-    /// The address that the message speaks for. Between colleagues the directory says who acts for whom, whatever SENT-BY claims.
+    /// Returns the address on whose behalf the message acts. For internal senders, the directory
+    /// determines delegation regardless of SENT-BY.
     pub(super) fn speaker(&self, directory: &Directory) -> Result<&str, Ignored> {
         let author = self.author.as_ref().filter(|author| **author != self.address);
         let Some(author) = author.filter(|_| self.is_colleague) else { return Ok(&self.address) };
@@ -116,7 +119,8 @@ impl Invitation {
         }
     }
 
-    /// Colleagues who stand behind it: in whose name it is written, and the deputy who did that.
+    /// Returns the local accounts responsible for the message: the account on whose behalf it was
+    /// sent, and the delegate who sent it.
     pub(super) fn writers(&self, directory: &Directory, speaker: &str) -> Vec<AccountId> {
         let Some(owner) = account_at(directory, speaker) else { return Vec::new() };
         let others = [Some(&self.address), self.sender.as_ref()].into_iter().flatten();
@@ -125,7 +129,7 @@ impl Invitation {
     }
 }
 
-/// Whose address this is, also by an alias.
+/// Returns the account that owns `address`, directly or through an alias.
 fn account_at(directory: &Directory, address: &str) -> Option<AccountId> {
     directory.holder_of(address).map(|holder| holder.id).or_else(|| {
         match directory.resolve(address).targets[..] {

@@ -1,4 +1,4 @@
-//! Rooms and things answer invitations of colleagues.
+//! Automatic booking: rooms and equipment reply to invitations from internal users.
 
 use std::sync::Arc;
 
@@ -23,10 +23,10 @@ use crate::sender::{
 const HELD: &str = "The time is held until those who look after it have decided.";
 const NOT_ALLOWED: &str = "Only some people may book it, and the organiser is none of them.";
 
-/// What a room has done with a message.
+/// The result of a room's processing of a message.
 pub(crate) enum Booked {
     Done(Outcome),
-    /// Those who look after it get the message; with what the history says.
+    /// The message is delivered to the room's managers. The string is the tracking note.
     ForManagers(String),
 }
 
@@ -40,29 +40,30 @@ impl Booked {
     }
 }
 
-/// A message to a room, with what the room has of the same meeting.
+/// A message to a room, with the room's stored copy of the same meeting.
 #[derive(Clone)]
 struct Asked {
     room: AccountId,
     invitation: Arc<Invitation>,
     known: Option<Object>,
-    /// Who does all of it again after a lost answer says the same once.
+    /// A stable id, so that repeating the request after a lost response sends the reply only once.
     id: u128,
 }
 
-/// What a room does.
+/// The next step in processing a booking.
 enum Step {
-    /// Nothing.
+    /// No further action is needed.
     Over(Booked),
-    /// It has to know its bookings of this span first.
+    /// The room's bookings in this time span must be loaded first.
     Look(Span),
-    /// It only answers.
+    /// The room replies without changing its calendar.
     Answer(Vec<Outgoing>, Booked),
     Keep(Change, Booked),
 }
 
 impl Planner {
-    /// `others`: the room's bookings, once they are asked for. The error says why the room can do nothing with the message.
+    /// Computes the next step. `others` holds the room's bookings once they are loaded. The error
+    /// explains why the room cannot process the message.
     fn book(&self, asked: &Asked, others: Option<&[Object]>) -> Result<Step, String> {
         let parse = |text| Calendar::parse(text).map_err(|error| error.to_string());
         let arrived = asked.invitation.event()?;
@@ -78,7 +79,7 @@ impl Planner {
         let is_request = arrived.whole().says("METHOD", "REQUEST");
         let merged = match self.merged(asked.room, &arrived, stored.as_ref(), sender) {
             Ok(merged) => merged,
-            // the attempt before may have ended before they had the message
+            // The previous attempt may have ended before the managers received the message.
             Err(Ignored::Same) if stored.as_ref().is_some_and(|one| room.is_pending(one)) => {
                 return Ok(Step::Over(Booked::passed_on(HELD)));
             }
@@ -95,7 +96,7 @@ impl Planner {
         let owner = itip::Owner { addresses: &own, zones: &self.zones, now: self.now, previous };
         let saying =
             |answer| answered(&arrived, &open, owner, answer).ok_or("There is no such date.");
-        // what is compared is what would be kept, whatever the message claims
+        // The conflict check uses the object that would be stored, whatever the message claims.
         let wanted = booking::kept(&saying(Answer::Accepted)?);
         let wanted = parse(&wanted)?;
         let Some(others) = others else {
@@ -113,7 +114,7 @@ impl Planner {
         };
         let stamp = itip::next_stamp(Some(&open), owner);
         let mut kept = if answer == Answer::Declined {
-            // a meeting that moved away does not keep the time that it had
+            // A meeting whose move is declined does not keep its previous time slot.
             let off = booking::called_off(&arrived);
             match self.merged(asked.room, &parse(&off)?, stored.as_ref(), sender) {
                 Ok(off) => off,
@@ -128,7 +129,7 @@ impl Planner {
         Ok(Step::Keep(Change { mail, ..self.change(kept)? }, booked))
     }
 
-    /// What a room says, and why.
+    /// Returns the room's response and the reason for it.
     fn decide(
         &self,
         (asked, speaker): (&Asked, &str),
@@ -163,7 +164,8 @@ impl Planner {
         }
     }
 
-    /// Mails that this server writes for one of its calendars. Their ids come from that of the change.
+    /// Builds the iMIP messages that the server sends for a calendar. Their ids derive from the id
+    /// of the change.
     fn letters(&self, messages: &[itip::Outgoing], id: u128) -> Vec<Outgoing> {
         let letter = |(number, one): (usize, &itip::Outgoing)| {
             let id = derived(&format!("{id:032x} {number}")).0;
@@ -175,13 +177,13 @@ impl Planner {
 }
 
 impl SenderContext {
-    /// The room or thing with this address.
+    /// Returns the room or equipment account with this address.
     pub(in crate::sender) fn booked_room(&self, address: &str) -> Option<AccountId> {
         let found = self.directory.holder_of(address)?;
         matches!(found.kind, Kind::Resource(_)).then_some(found.id)
     }
 
-    /// A room answers a message about a meeting.
+    /// Processes a scheduling message addressed to a room.
     pub(in crate::sender) async fn book(
         &self,
         room: AccountId,
@@ -225,7 +227,8 @@ impl SenderContext {
                     Step::Keep(change, booked) => break (change, booked),
                 }
             };
-            // by this number nobody can have booked it since it was looked at
+            // The modseq precondition ensures that no other booking was made since the calendar was
+            // read.
             let only = Only::Folder(folder.modseq);
             let name = asked.known.take().map(|object| object.row.name);
             let name = name.unwrap_or_else(|| name_of(&uid, attempt > 0));
@@ -238,7 +241,7 @@ impl SenderContext {
         Err("others book the same room all the time".to_owned())
     }
 
-    /// From the store of the message that is answered: it knows what it has sent before.
+    /// Queues the replies in the store of the incoming message, which deduplicates them.
     async fn send_letters(&self, store: GroupId, mail: Vec<Outgoing>) -> Result<(), String> {
         for Outgoing { delivery, envelope, recipients: relay, message } in mail {
             let local = Vec::new();
@@ -253,7 +256,8 @@ impl SenderContext {
     }
 }
 
-/// A room's answer to what it was asked for: all of a series, but for what it has declined before, or the single dates of the message.
+/// Applies a room's response to the requested occurrences: either the whole recurrence set, except
+/// for occurrences that the room declined earlier, or the single occurrences in the message.
 fn answered(
     arrived: &Calendar<'_>,
     asked: &Calendar<'_>,

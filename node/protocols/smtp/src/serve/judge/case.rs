@@ -1,4 +1,4 @@
-//! A message from outside: all that has a say is asked at the same time.
+//! Checks a message from an external sender. All checks run concurrently.
 
 use std::{fmt::Write, net::IpAddr, sync::Arc, time::Duration};
 
@@ -19,38 +19,40 @@ use tokio::time::Instant;
 
 use super::{Filter, Judged, SCANNING, Scanning, files, not_scanned, refusal};
 
-/// How long name servers are waited for.
+/// The timeout for the DNS checks.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Different hosts of links that lists are asked about.
+/// Maximum number of distinct link hosts that are looked up in URI DNSBLs.
 const MAX_LINKS: usize = 20;
 
-/// What a domain of the recipients has decided and learnt.
+/// The allow and block lists and the Bayes database of a recipient domain.
 #[derive(Default)]
 pub(super) struct Wishes {
-    /// Its id and name; `None`: the recipients are in no domain of ours.
+    /// The id and name of the domain, or `None` if no recipient is in a local domain.
     pub(super) domain: Option<(DomainId, String)>,
     pub(super) senders: SenderList,
     pub(super) learnt: Option<Arc<Learnt>>,
 }
 
-/// How a message came, and what is known of it before anybody outside is asked.
+/// The connection details and local knowledge about a message, collected before any external
+/// lookup.
 pub(super) struct Case {
     pub(super) filter: Arc<Filter>,
     pub(super) env: Environment,
-    /// `None`: nobody can tell who has sent it, so it is not rated.
+    /// The resolver. It is `None` if the sender cannot be identified, in which case the message
+    /// gets no spam score.
     pub(super) dns: Option<TokioResolver>,
     pub(super) client: IpAddr,
     pub(super) helo: String,
     pub(super) host: String,
     pub(super) sender: String,
     pub(super) recipients: Vec<String>,
-    /// Addresses of the envelope and of `From`.
+    /// The `From` addresses and the envelope sender.
     pub(super) authors: Vec<String>,
     pub(super) known: Known,
     pub(super) limits: Limits,
     pub(super) address_lists: Vec<String>,
     pub(super) link_lists: Vec<String>,
-    /// The lists for everybody.
+    /// The global allow and block lists.
     pub(super) senders: SenderList,
     pub(super) domains: Vec<Wishes>,
     pub(super) rules: InUse,
@@ -58,7 +60,7 @@ pub(super) struct Case {
     pub(super) scanning: Scanning,
     pub(super) rater: Option<Place>,
     pub(super) trapped: bool,
-    /// All recipients are addresses that everybody must be able to reach.
+    /// All recipients are role addresses, such as postmaster, which must always be reachable.
     pub(super) is_for_roles: bool,
 }
 
@@ -100,7 +102,8 @@ impl Case {
             self.verdict(wishes, (&message, &connection, &sender, &known), opinions.clone())
         };
         let verdicts: Vec<_> = self.domains.iter().map(|one| (one, in_domain(one))).collect();
-        // there is one answer for all: the mildest. Where it is not wanted, it goes into the folder for spam.
+        // There is one SMTP reply for all recipients, so the mildest verdict applies. Domains with
+        // a stricter verdict file the message as junk.
         let mildest = verdicts.iter().map(|(_, verdict)| verdict).min_by_key(|one| one.action);
         let mut verdict = mildest.cloned().unwrap_or_else(|| in_domain(&Wishes::default()));
         let mut fields = verdict.field();
@@ -126,7 +129,7 @@ impl Case {
         Judged { verdict, not_now, fields, teaches }
     }
 
-    /// What becomes of it in one domain.
+    /// Returns the verdict for one domain.
     fn verdict(
         &self,
         wishes: &Wishes,
@@ -144,7 +147,7 @@ impl Case {
         let who = Who { client: self.client, addresses: &self.authors, proven: sender.proven() };
         opinions.listed = wishes.senders.look(&who).or_else(|| self.senders.look(&who));
         let mut verdict = Verdict::of(sender, opinions, &self.limits);
-        // RFC 5321 §4.5.1: whoever was refused can ask there
+        // A rejected sender must be able to reach postmaster (RFC 5321 §4.5.1).
         if self.is_for_roles && !refusal::is_virus(&verdict) {
             verdict.action = Action::Take;
         }

@@ -1,4 +1,4 @@
-//! What is done about attachments, by what they are; and what our own users and devices send.
+//! The attachment policy, and the filtering of mail from local users and devices.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,26 +19,26 @@ use crate::{
     session::{Transaction, User},
 };
 
-/// What the settings say, and for whom they do not count.
+/// The configured action for each attachment type, and the exemptions.
 pub(super) struct Policy {
-    /// Kinds that are not named are left alone.
+    /// Types that are not listed are allowed.
     actions: BTreeMap<Kind, Action>,
-    /// Addresses and domains that may send anything.
+    /// The addresses and domains that are exempt from the policy.
     exempt: Vec<String>,
-    /// The recipients may get anything.
+    /// All recipients are exempt from the policy.
     is_free: bool,
 }
 
-/// What comes of the files of a message.
+/// The result of applying the policy to a message's attachments.
 #[derive(Clone, Default)]
 pub(super) struct Files {
-    /// The one that most is done about.
+    /// The most severe action and the name of the attachment that caused it.
     pub(super) worst: Option<(Action, String)>,
-    /// Of those that are let through.
+    /// The score entries for attachments that are allowed.
     pub(super) marks: Vec<Reason>,
 }
 
-/// Whether a message can have anything attached.
+/// Returns whether the header allows for attachments.
 fn has_parts(message: &[u8]) -> bool {
     let header = Header::of(message);
     let plain = |field| {
@@ -49,7 +49,7 @@ fn has_parts(message: &[u8]) -> bool {
     named || !header.all("Content-Type").all(plain)
 }
 
-/// Never beside other connections: a few bytes can unpack to many.
+/// Lists the attachments on a blocking thread, because a small archive can expand to a large size.
 pub(super) async fn unpack(env: &Environment, message: &Arc<Vec<u8>>) -> Vec<File> {
     if !has_parts(message) {
         return Vec::new();
@@ -60,7 +60,8 @@ pub(super) async fn unpack(env: &Environment, message: &Arc<Vec<u8>>) -> Vec<Fil
 }
 
 impl Policy {
-    /// Whether a message is proven to come from somebody who may send anything.
+    /// Returns whether the recipients are exempt, or the message is authenticated as coming from an
+    /// exempt sender.
     pub(super) fn frees(&self, proven: Option<&str>, authors: &[String]) -> bool {
         let from_there = |entry: &String| {
             let is_theirs = |address: &String| match entry.contains('@') {
@@ -74,7 +75,8 @@ impl Policy {
         self.is_free || self.exempt.iter().any(from_there)
     }
 
-    /// A rule about a kind of file takes the place of the setting for it.
+    /// Applies the policy to the attachments. A mail rule for an attachment type overrides the
+    /// setting for that type.
     pub(super) fn decide(&self, found: Vec<File>, rules: &InUse, seen: &Seen<'_>) -> Files {
         let first: BTreeMap<Kind, String> =
             found.into_iter().rev().map(|file| (file.kind, file.name)).collect();
@@ -100,7 +102,7 @@ impl Policy {
 }
 
 impl Context {
-    /// For mail from outside.
+    /// Returns the attachment policy for inbound mail.
     pub(super) fn files(&self, transaction: &Transaction) -> Policy {
         let action = |(kind, name)| match self.directory.text(name).as_str() {
             "refuse" => (kind, Action::Refuse),
@@ -127,8 +129,9 @@ impl Context {
         Policy { actions: actions.into_iter().map(action).collect(), exempt, is_free }
     }
 
-    /// What our users and devices send: programs of users, what rules name, and whatever scanners find. It is refused or marked, never set aside.
-    /// `None`: there is nothing to say.
+    /// Checks mail from local users and devices for executables sent by users, attachments that
+    /// mail rules match, and viruses. The message is rejected or annotated, but never filed as
+    /// junk. Returns `None` if there is nothing to report.
     pub(super) async fn inspect(
         &self,
         peer: &Peer,
@@ -144,7 +147,7 @@ impl Context {
         let is_in = |address: &str| own.as_ref().is_some_and(|own| self.reaches(own, address));
         let rules = InUse::of(&self.directory, true, |group| is_in(group).then_some(true));
         let mut policy = self.files(transaction);
-        // devices have no queue, and give their files names like `log-host.example.com`
+        // Devices have no queue, and they give their files names such as `log-host.example.com`.
         let is_device = user.is_none() && !self.passes_on(peer.address);
         let checks = !is_device && self.directory.flag(key::FILES_SENT);
         policy

@@ -1,4 +1,4 @@
-//! What the directory knows of those who write.
+//! Determines what the directory knows about the author of a message.
 
 use posthouse_directory::PersonQuery;
 use posthouse_filter::{lessons, rating::Known};
@@ -6,17 +6,17 @@ use posthouse_mime::{MailAddress, decode_words};
 
 use crate::serve::Context;
 
-/// Names that fit more people than this are not looked up.
+/// Display names that match more entries than this are not looked up.
 const MAX_EFFORT: usize = 2_000;
-/// Shorter names are everybody's.
+/// Shorter display names are too common to indicate impersonation.
 const LEAST_NAME: usize = 5;
 
-/// An address as it is written.
+/// Formats an address as `local@domain` in lower case.
 pub(super) fn written(address: &MailAddress) -> Option<String> {
     Some(format!("{}@{}", address.mailbox.as_deref()?, address.host.as_deref()?).to_lowercase())
 }
 
-/// Whether an address lies in a domain, or below it.
+/// Returns whether an address is in `domain` or one of its subdomains.
 pub(super) fn is_below(address: &str, domain: &str) -> bool {
     let host = address.rsplit_once('@').map_or(address, |(_, host)| host).to_lowercase();
     let rest = host.strip_suffix(&domain.to_lowercase()).map(str::to_owned);
@@ -52,7 +52,8 @@ impl Context {
         found
     }
 
-    /// Whether the name shown is that of somebody here, and the address none that is known to be theirs.
+    /// Returns whether the display name is that of a person in the directory while the address is
+    /// not a known one.
     fn is_colleague(&self, from: &MailAddress, address: &str) -> bool {
         let name = decode_words(from.name.as_deref().unwrap_or_default()).trim().to_lowercase();
         if name.chars().count() < LEAST_NAME || !name.contains(' ') || self.is_contact(address) {

@@ -1,18 +1,18 @@
-//! What a sender is told whose message nobody gets.
+//! Converts a filter verdict into an SMTP rejection.
 
 use posthouse_filter::verdict::{Action, By, Verdict};
 
 use super::Judged;
 use crate::codec::{Refused, Reply};
 
-/// Most rules that are named.
+/// Maximum number of rules that a reply names.
 const MAX_NAMED: usize = 3;
 
 pub(super) fn is_virus(verdict: &Verdict) -> bool {
     matches!(verdict.by, By::Virus(_))
 }
 
-/// `None`: it is taken.
+/// Returns the rejection for a filter result, or `None` if the message is accepted.
 pub(super) fn refusal(judged: &Judged) -> Option<Refused> {
     let verdict = &judged.verdict;
     if verdict.action != Action::Refuse {

@@ -1,9 +1,9 @@
-//! What earlier servers have written about where a message came from.
+//! Parses the Received fields of earlier hops.
 
 use std::net::IpAddr;
 
-/// Address and name of a client, as a Received field has them. What the client calls itself proves nothing: the address is the last one
-/// before `by` that is no such name.
+/// Returns the client's IP address and HELO name from a Received field. The HELO name is untrusted,
+/// so the address is the last one before `by` that is not a HELO argument.
 pub(crate) fn hop(received: &str) -> Option<(IpAddr, String)> {
     let mut words = received.split_ascii_whitespace();
     words.next().filter(|word| word.eq_ignore_ascii_case("from"))?;
@@ -37,7 +37,7 @@ mod tests {
                 "from [192.0.2.9] (helo=[10.0.0.1])\r\n\tby relay.test",
                 Some("192.0.2.9 [192.0.2.9]"),
             ),
-            // who calls himself somebody else is still who he is
+            // A forged address literal in HELO does not override the real address.
             (
                 "from [127.0.0.1] (unknown [192.0.2.1])\tby relay.test",
                 Some("192.0.2.1 [127.0.0.1]"),

@@ -1,4 +1,4 @@
-//! An SMTP client that sends what it is told, byte for byte.
+//! A test SMTP client that sends its input byte for byte.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -25,7 +25,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Connects and takes the greeting.
+    /// Connects and reads the greeting.
     pub async fn connect(address: SocketAddr) -> Self {
         let mut client = Self {
             stream: Some(Box::new(TcpStream::connect(address).await.unwrap())),
@@ -45,7 +45,7 @@ impl Client {
         client
     }
 
-    /// What the server says first under TLS.
+    /// Connects with implicit TLS and returns the server's first reply.
     pub async fn hear_tls(address: SocketAddr) -> String {
         let stream: Box<dyn Stream> = Box::new(TcpStream::connect(address).await.unwrap());
         let mut client = Self { stream: Some(stream), buffer: Vec::new() };
@@ -89,7 +89,7 @@ impl Client {
         }
     }
 
-    /// The next reply, all its lines; empty when the connection has ended.
+    /// Returns all lines of the next reply, or an empty string if the connection is closed.
     pub async fn reply(&mut self) -> String {
         let mut reply = String::new();
         loop {
@@ -127,13 +127,13 @@ impl Client {
         self.expect(&format!("AUTH PLAIN {plain}"), 235).await;
     }
 
-    /// EHLO, MAIL, RCPT for each, DATA; the reply to the message.
+    /// Sends EHLO and one transaction, and returns the reply to the end of data.
     pub async fn mail(&mut self, from: &str, to: &[&str], message: &str) -> String {
         self.expect("EHLO client.test", 250).await;
         self.mail_again(from, to, message).await
     }
 
-    /// MAIL, RCPT for each, DATA; the reply to the message.
+    /// Sends MAIL, RCPT for each recipient and DATA, and returns the reply to the end of data.
     pub async fn mail_again(&mut self, from: &str, to: &[&str], message: &str) -> String {
         self.expect(&format!("MAIL FROM:<{from}>"), 250).await;
         for to in to {

@@ -1,4 +1,4 @@
-//! A DNS server with a table of the test's own.
+//! A mock DNS server whose records the test defines.
 
 use std::{
     collections::HashMap,
@@ -26,7 +26,8 @@ use tokio::net::UdpSocket;
 
 type Table = HashMap<String, Vec<RData>>;
 
-/// Answers from its table; names that are not there do not exist. Names in `broken.test`, and the keys of hosts in `unsure.test`, get SERVFAIL.
+/// Answers queries from its table and returns NXDOMAIN for other names. Names in `broken.test` and
+/// TLSA names in `unsure.test` get SERVFAIL.
 #[derive(Clone)]
 pub struct Dns {
     pub address: SocketAddr,
@@ -39,7 +40,7 @@ impl Dns {
         Self::at("127.0.0.1:0".parse().unwrap(), Duration::ZERO).await
     }
 
-    /// One that takes its time for each answer.
+    /// Starts a server at `address` that delays each response.
     pub async fn at(address: SocketAddr, pause: Duration) -> Self {
         let socket = Arc::new(UdpSocket::bind(address).await.unwrap());
         let dns = Self {
@@ -64,7 +65,7 @@ impl Dns {
         dns
     }
 
-    /// Signs its answers from now on, as the root of all names. What believes them.
+    /// Signs all further responses as the root zone, and returns the matching trust anchors.
     pub fn sign(&self) -> Arc<TrustAnchors> {
         let key = Ed25519SigningKey::generate_pkcs8().unwrap();
         let key = Ed25519SigningKey::from_pkcs8(&key).unwrap();
@@ -79,13 +80,13 @@ impl Dns {
         Arc::new(anchors)
     }
 
-    /// The digest of a host's certificate, or of its key alone.
+    /// Adds a DANE-EE record with the digest of a host's certificate or public key.
     pub fn tlsa(&self, host: &str, of: Selector, digest: &[u8]) {
         let record = TLSA::new(CertUsage::DaneEe, of, Matching::Sha256, digest.to_vec());
         self.add(&format!("_25._tcp.{host}"), RData::TLSA(record));
     }
 
-    /// The digest of an authority's certificate.
+    /// Adds a DANE-TA record with the digest of a CA's public key.
     pub fn authority(&self, host: &str, digest: &[u8]) {
         let record =
             TLSA::new(CertUsage::DaneTa, Selector::Spki, Matching::Sha256, digest.to_vec());
@@ -96,7 +97,7 @@ impl Dns {
         self.table.lock().unwrap().entry(name.to_owned()).or_default().push(data);
     }
 
-    /// MX of `domain`; an empty host is the null MX.
+    /// Adds an MX record for `domain`. An empty host gives the null MX.
     pub fn mx(&self, domain: &str, preference: u16, host: &str) {
         let exchange = Name::from_ascii(format!("{host}.")).unwrap();
         self.add(domain, RData::MX(MX::new(preference, exchange)));
@@ -119,7 +120,7 @@ impl Dns {
         self.add(name, RData::TXT(TXT::from_bytes(text.as_bytes().chunks(255).collect())));
     }
 
-    /// A domain whose only host is at `address`.
+    /// Adds a domain with a single mail host at `address`.
     pub fn domain(&self, domain: &str, address: &str) {
         self.mx(domain, 10, &format!("mx.{domain}"));
         self.host(&format!("mx.{domain}"), address);

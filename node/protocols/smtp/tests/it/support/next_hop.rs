@@ -1,4 +1,4 @@
-//! A next hop that answers by a script and keeps every byte.
+//! A mock next hop that replies according to a script and records everything that it receives.
 
 use std::{
     sync::{
@@ -31,35 +31,37 @@ pub async fn free_port() -> u16 {
     }
 }
 
-/// `company` with the password `of the company`, by PLAIN.
+/// The AUTH PLAIN response for the user `company` with the password `of the company`.
 const SIGN_ON: &str = "AGNvbXBhbnkAb2YgdGhlIGNvbXBhbnk=";
 
-/// The password `ab` for LOGIN: as short as the name of a command.
+/// The AUTH LOGIN response for the password `ab`, which is as short as a command verb.
 const SHORT: &str = "YWI=";
 
-/// How a next hop answers.
+/// The behaviour of a mock next hop.
 #[derive(Clone, Debug)]
 pub struct Script {
     pub greeting: &'static str,
-    /// Name in the answer to EHLO, and its keywords. Without a name it never answers.
+    /// The host name and keywords of the EHLO response. If the list is empty, the host never
+    /// responds to EHLO.
     pub extensions: &'static [&'static str],
-    /// Answer to MAIL.
+    /// The reply to MAIL.
     pub mail: &'static str,
-    /// Recipients that it takes in one transaction; others get 452.
+    /// The number of recipients accepted per transaction. Further recipients get 452.
     pub most: usize,
-    /// Answers to RCPT by start of the address; others get 250.
+    /// Replies to RCPT by address prefix. Other recipients get 250.
     pub rcpt: &'static [(&'static str, &'static str)],
-    /// Answers to the end of data, in order; then 250. What ends with LF goes out as it is.
+    /// Successive replies to the end of data, after which the reply is 250. A reply that ends with
+    /// LF is sent verbatim.
     pub end: &'static [&'static str],
-    /// STARTTLS works.
+    /// Whether STARTTLS works.
     pub tls: bool,
-    /// So many handshakes fail before it does.
+    /// The number of handshakes that fail before one succeeds.
     pub bad_handshakes: usize,
-    /// Answer to MAIL without TLS, if it is another.
+    /// The reply to MAIL on a plaintext connection, if it differs.
     pub clear: Option<&'static str>,
-    /// Answers so after as many bytes of a text, and hangs up.
+    /// The host sends this reply after this many bytes of message data and disconnects.
     pub early: Option<(usize, &'static str)>,
-    /// Hangs up behind an answer that starts like this.
+    /// The host disconnects after a reply with this prefix.
     pub last: Option<&'static str>,
     /// A message with more `DKIM-Signature` fields than this is rejected.
     pub max_signatures: usize,
@@ -82,9 +84,9 @@ pub const POLITE: Script = Script {
 
 #[derive(Default)]
 pub struct Seen {
-    /// Commands of all connections in order.
+    /// The commands of all connections, in order.
     pub commands: Vec<String>,
-    /// Texts as they came, before the end mark.
+    /// The messages as they were received, without the final dot.
     pub texts: Vec<Vec<u8>>,
     ends: usize,
     pub handshakes: usize,
@@ -94,11 +96,11 @@ pub struct Seen {
 
 #[derive(Clone)]
 pub struct NextHop {
-    /// Its certificate, which it has made itself.
+    /// The host's self-signed certificate.
     pub certificate: String,
     tls: posthouse_auth::ServerTls,
     pub seen: Arc<Mutex<Seen>>,
-    /// While this is so it thinks about each message that has come.
+    /// While this flag is set, the host withholds its reply to the end of data.
     pub thinks: Arc<AtomicBool>,
 }
 
@@ -117,7 +119,7 @@ impl NextHop {
         hop
     }
 
-    /// Waits for so many messages and returns them.
+    /// Waits for `count` messages and returns all that were received.
     pub async fn wait(&self, count: usize) -> Vec<String> {
         let deadline = tokio::time::Instant::now() + super::PATIENCE;
         loop {
@@ -160,7 +162,7 @@ impl NextHop {
         }
     }
 
-    /// Until the end, or until TLS is to be started on the stream that is returned.
+    /// Runs the session until it ends, or returns the stream when TLS is to be started on it.
     async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -239,7 +241,7 @@ impl NextHop {
                     reply
                 }
                 "QUIT" => "221 bye".to_owned(),
-                // it asks for the name, then for the password
+                // AUTH LOGIN prompts for the user name and then for the password.
                 "AUTH" if command == "AUTH LOGIN" => {
                     asked = 2;
                     "334 VXNlcm5hbWU6".to_owned()

@@ -1,8 +1,8 @@
-//! Nodes that die, places that fail, people who change their minds.
+//! Tests restores with node crashes, target failures and concurrent user changes.
 
 use super::{super::jobs::Progress, *};
 
-/// Three portions in one folder, some of them twins; none of them is there now.
+/// Backs up a folder of three batches, including duplicates, and then deletes its messages.
 async fn emptied(lab: &Lab) -> (u64, Vec<Seen>) {
     let subjects: Vec<_> = (0..410).map(|number| format!("number {}", number % 390)).collect();
     lab.add(lab.anna, "Work", &subjects.iter().map(String::as_str).collect::<Vec<_>>()).await;
@@ -118,7 +118,7 @@ async fn nothing_is_removed_from_a_mailbox_of_which_a_folder_does_not_come_back(
     let is_lost = |path: &String| path.starts_with("lists/") && first.contains(path);
     lab.world.place.0.lock().files.retain(|path, _| !is_lost(path));
 
-    // also if the one who goes on has not seen the folder fail
+    // The rule also holds if the resuming runner did not see the folder fail.
     let (id, mut view) = (preview.id, lab.restores.start(actor(), preview.id).await.unwrap());
     while view.state.is_open() {
         let last = step(&lab, id);

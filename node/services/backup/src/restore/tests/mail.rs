@@ -1,11 +1,12 @@
-//! Messages, folders, mailboxes and domains.
+//! Tests restoring messages, folders, mailboxes and domains.
 
 use posthouse_directory::{AccountId, Keeping, KeepingFor};
 use posthouse_store::Quota;
 
 use super::*;
 
-/// A mailbox at the time of a point, and changes since. Returns the point and what was there.
+/// Fills a mailbox, backs it up and modifies it. Returns the restore point and the original
+/// contents.
 async fn history(lab: &Lab) -> (u64, Vec<Seen>) {
     let anna = lab.anna;
     lab.add(anna, "INBOX", &["hello", "invoice"]).await;
@@ -38,7 +39,7 @@ async fn a_folder_becomes_as_it_was_as_the_preview_says_and_the_rest_goes_to_the
     assert_eq!(lab.seen(lab.anna).await, before, "a preview changes nothing");
     let mut named = Vec::new();
     for line in &preview.preview.as_ref().unwrap().lines {
-        // one by one, so that pages cross from what comes to what goes
+        // A page size of one makes pagination cross from restored items to removed items.
         for offset in 0..(line.counts.added + line.counts.changed + line.counts.removed) as usize {
             let of = (line.mailbox, line.path.as_str());
             let page = lab.restores.changes(actor(), preview.id, of, (offset, 1)).await.unwrap();
@@ -88,7 +89,7 @@ async fn what_is_there_stays_when_a_point_is_restored_beside_it_or_only_what_is_
         3
     );
 
-    // one message, found by words of its sender and subject
+    // A single message is found by words from its sender and subject.
     let repository = lab.world.repository();
     let saved = repository.point(point).await.unwrap();
     let mailbox = browse::mailbox(&saved, lab.anna.0).unwrap();
@@ -181,7 +182,7 @@ async fn what_cannot_work_is_refused_with_its_remedy() {
     assert!(preview.preview.unwrap().problems[0].contains("lacks room for 3 messages. Raise"));
     let refusal = lab.restores.start(actor(), preview.id).await.unwrap_err();
     assert!(refusal.to_string().contains("lacks room for 3 messages"), "{refusal}");
-    // it fills up after the start
+    // The mailbox reaches its quota after the restore has started.
     limit(13).await;
     lab.restores.start(actor(), preview.id).await.unwrap();
     limit(12).await;

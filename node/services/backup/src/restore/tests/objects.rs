@@ -1,4 +1,4 @@
-//! Calendars and address books.
+//! Tests restoring calendars and address books.
 
 use posthouse_store::{Facts, ObjectChange, ObjectKind, Only, Property, SpoolId};
 

@@ -1,4 +1,4 @@
-//! What a step of a restore asks of a store. Each may be done twice.
+//! The store writes of a restore step. Each write is idempotent.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -22,16 +22,16 @@ use crate::{
     },
 };
 
-/// Says that the events of a calendar keep nobody busy (RFC 6638 §9.1).
+/// The property that excludes a calendar's events from free/busy time (RFC 6638 §9.1).
 const TRANSPARENT: (&str, &str) = (
     "{urn:ietf:params:xml:ns:caldav}schedule-calendar-transp",
     "<schedule-calendar-transp xmlns=\"urn:ietf:params:xml:ns:caldav\"><transparent/></schedule-calendar-transp>",
 );
 
-/// An item that is not as it was.
+/// An item that is missing or differs from its saved version.
 pub(super) struct Todo<'a> {
     pub(super) saved: &'a SavedItem,
-    /// What it is now, if it is there.
+    /// The live version of the item, if it exists.
     pub(super) here: Option<&'a Here>,
     pub(super) bytes: Option<Bytes>,
 }
@@ -48,7 +48,8 @@ impl Todo<'_> {
     }
 }
 
-/// Gets the bytes that are needed; takes out and returns the items that have none.
+/// Fetches the required bodies. Items whose body is unavailable are removed from `pending` and
+/// returned.
 pub(super) async fn fetch<'a>(
     site: &Site<'_>,
     todo: &mut Vec<Todo<'a>>,
@@ -60,7 +61,7 @@ pub(super) async fn fetch<'a>(
         if one.needs_bytes() {
             one.bytes = match bodies.get(&one.saved.address()) {
                 Some(bytes) => Some(bytes.clone()),
-                // it may only have been moved to another folder
+                // The item may merely have been moved to another folder.
                 None => site.live.body(one.saved.item.body).await?,
             };
         }
@@ -69,13 +70,13 @@ pub(super) async fn fetch<'a>(
     Ok(lost.map(|one| one.saved).collect())
 }
 
-/// Makes the folder of a pair unless it is there.
+/// Creates the destination folder unless it exists.
 pub(super) async fn make(site: &Site<'_>, pair: &Pair, way: Way) -> Result<FolderId, Halt> {
     let (live, mailbox) = (&site.live, site.live.mailbox);
     let saved = pair.saved.as_ref().map(|one| &one.saved);
     if pair.kind == FolderKind::Mail {
         let mut names = vec![(pair.path.as_str(), pair.purpose)];
-        // programs show what is subscribed, and only by way of the folders above it
+        // Clients show only subscribed folders, and only if their ancestors are subscribed too.
         if way == Way::Beside {
             let above = pair.path.rmatch_indices('/').filter_map(|(at, _)| pair.path.get(..at));
             names.extend(above.map(|name| (name, FolderUse::None)));
@@ -108,12 +109,12 @@ pub(super) async fn make(site: &Site<'_>, pair: &Pair, way: Way) -> Result<Folde
     made.map(|one| one.id).ok_or_else(|| Halt::Folder("somebody has removed it meanwhile".into()))
 }
 
-/// The names that objects have.
+/// Returns the resource names of the live objects.
 pub(super) fn names(here: &[Here]) -> HashSet<&str> {
     here.iter().filter_map(|one| Some(one.object.as_ref()?.0.as_str())).collect()
 }
 
-/// A folder that gets items.
+/// Writes restored items to a folder.
 pub(super) struct Put<'a> {
     pub(super) site: &'a Site<'a>,
     pub(super) pair: &'a Pair,
@@ -122,7 +123,7 @@ pub(super) struct Put<'a> {
 }
 
 impl Put<'_> {
-    /// `done` has what was done before a refusal.
+    /// Writes a batch of items. After a failure, `done` counts the items that had been written.
     pub(super) async fn all(
         &self,
         job: Uuid,
@@ -153,7 +154,8 @@ impl Put<'_> {
             }
         }
         if !messages.is_empty() {
-            // what a node asked for as it died may arrive after the next one has looked
+            // The id deduplicates the request: one sent by a crashing node may arrive after the
+            // next node has compared the folder.
             let id = live::request_id(job, self.site.target.saved.id, number, portion);
             let at = runner.restores.directory.environment().clock.now();
             let request = Request::Append { mailbox, folder: self.pair.path.clone(), messages };
@@ -169,7 +171,7 @@ impl Put<'_> {
         Ok(())
     }
 
-    /// No mail goes with it: guests hear nothing.
+    /// Writes an event or contact without sending scheduling messages to attendees.
     async fn object(
         &self,
         row: &ObjectRow,
@@ -179,7 +181,7 @@ impl Put<'_> {
         let (live, folder) = (&self.site.live, self.folder);
         let name = match here.and_then(|here| here.object.as_ref()) {
             Some((name, _)) => name.clone(),
-            // another object has got its name since
+            // Another object has taken the saved name since the backup.
             None if self.names.contains(row.name.as_str()) => {
                 let ending = if self.pair.kind == FolderKind::Contacts { "vcf" } else { "ics" };
                 format!(
@@ -189,7 +191,7 @@ impl Put<'_> {
             }
             None => row.name.clone(),
         };
-        // removed rather than overwritten, so that the bin has the version of now
+        // The object is removed, not overwritten, so that its current version stays recoverable.
         if let Some(here) = here {
             remove_object(live, folder, here).await?;
         }
@@ -206,7 +208,7 @@ async fn remove_object(live: &Live<'_>, folder: FolderId, here: &Here) -> Result
     live.change(ObjectChange::Remove { folder, name, only, mail: Vec::new() }).await.map(drop)
 }
 
-/// Into the bin.
+/// Moves items to recoverable items.
 pub(super) async fn remove(site: &Site<'_>, folder: FolderId, items: &[&Here]) -> Result<(), Halt> {
     let live = &site.live;
     for here in items {

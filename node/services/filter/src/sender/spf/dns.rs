@@ -1,4 +1,4 @@
-//! The node's own resolver, asked for SPF.
+//! Implements the SPF lookups with the node's DNS resolver.
 
 use std::net::IpAddr;
 
@@ -27,7 +27,8 @@ fn read<T>(answer: Result<Lookup, NetError>, one: impl Fn(&RData) -> Option<T>) 
     }
 }
 
-/// Macros can make names of any letters, so words go and come as they are.
+/// Returns the name without escaping. Macros can produce names with any characters, so labels are
+/// passed unchanged in both directions.
 fn plain(name: &Name) -> String {
     let words = name.iter().map(String::from_utf8_lossy);
     words.collect::<Vec<_>>().join(".")
@@ -40,7 +41,7 @@ async fn ask<T>(
     one: impl Fn(&RData) -> Option<T>,
 ) -> Found<T> {
     let words = name.strip_suffix('.').unwrap_or(name).split('.').map(str::as_bytes);
-    // what cannot be asked for does not exist
+    // A name that cannot be queried is treated as non-existent.
     let Ok(mut name) = Name::from_labels(words) else { return Ok(Vec::new()) };
     name.set_fqdn(true);
     read(dns.lookup(name, kind).await, one)

@@ -1,6 +1,6 @@
-//! Names with gaps that each message fills (RFC 7208 §7).
+//! SPF macro expansion (RFC 7208 §7).
 
-/// A text with gaps.
+/// A string that may contain macros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Text(Vec<Part>);
 
@@ -10,20 +10,21 @@ enum Part {
     Gap(Gap),
 }
 
-/// `%{d2r-}` and the like.
+/// A macro such as `%{d2r-}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Gap {
     letter: char,
-    /// Written in upper case: for a URL.
+    /// The letter is in upper case, so the expansion is URL-escaped.
     escaped: bool,
-    /// How many pieces stay, from the right.
+    /// The number of right-hand parts to keep.
     pieces: usize,
     reversed: bool,
     separators: String,
 }
 
 impl Text {
-    /// Reads a text. `explains`: the letters that only explanations may have are right, too.
+    /// Parses a macro-string. If `is_explanation` is true, the letters that only explanations may
+    /// use are also accepted.
     pub(super) fn parse(text: &str, explains: bool) -> Option<Self> {
         let mut parts = Vec::new();
         let mut rest = text;
@@ -50,10 +51,10 @@ impl Text {
         Some(Self(parts))
     }
 
-    /// Reads a name: it ends with a gap, or with a dot and a word that can be the last one in DNS.
+    /// Parses a domain-spec, which ends with a macro, or with a dot and a valid top-level label.
     pub(super) fn domain(text: &str) -> Option<Self> {
         let parsed = Self::parse(text, false)?;
-        // the last part is always plain, and empty behind a gap
+        // The last segment is always a literal, and is empty after a macro.
         let end = match parsed.0.as_slice() {
             [.., _, Part::Plain(end)] if end.is_empty() => return Some(parsed),
             [.., Part::Plain(end)] => end.as_str(),
@@ -67,12 +68,12 @@ impl Text {
         is_word.then_some(parsed)
     }
 
-    /// Whether it asks for the proven name of the client, which costs questions.
+    /// Returns whether the string uses the `p` macro, which costs DNS lookups.
     pub(super) fn wants_name(&self) -> bool {
         self.0.iter().any(|part| matches!(part, Part::Gap(Gap { letter: 'p', .. })))
     }
 
-    /// Fills the gaps.
+    /// Expands the macros. `value` returns the value for a macro letter.
     pub(super) fn filled(&self, value: impl Fn(char) -> String) -> String {
         let parts = self.0.iter().map(|part| match part {
             Part::Plain(text) => text.clone(),
@@ -92,7 +93,7 @@ impl Gap {
         let (digits, rest) = rest.split_at_checked(end)?;
         let pieces = match digits {
             "" => usize::MAX,
-            // more than fit into a number are all
+            // A number that overflows keeps all parts.
             digits => digits.parse().unwrap_or(usize::MAX),
         };
         let (reversed, separators) = match rest.strip_prefix(['r', 'R']) {

@@ -1,55 +1,56 @@
-//! What a domain publishes (RFC 7208 §4.6 and §12). A mistake anywhere makes the whole record void.
+//! Parses SPF records (RFC 7208 §4.6 and §12). A syntax error anywhere invalidates the whole
+//! record.
 
 use std::net::IpAddr;
 
 use super::macros::Text;
 use crate::sender::Outcome;
 
-/// A record that can be read.
+/// A syntactically valid SPF record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// In their order; the first that matches decides.
+    /// The directives in order. The first one that matches determines the result.
     pub(super) directives: Vec<Directive>,
-    /// Whose record counts if none does.
+    /// The domain whose record applies if no directive matches.
     pub(super) redirect: Option<Text>,
 }
 
-/// What follows from a match.
+/// A mechanism, and the result that applies if it matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Directive {
     pub outcome: Outcome,
     pub mechanism: Mechanism,
 }
 
-/// What is compared with the client.
+/// A test against the client's IP address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Mechanism {
     All,
     Include(Text),
-    /// Addresses of a host; without a name: of the domain itself.
+    /// Matches the addresses of a host, by default the current domain.
     A(Option<Text>, Bits),
-    /// Addresses of the hosts that take its mail.
+    /// Matches the addresses of a domain's MX hosts.
     Mx(Option<Text>, Bits),
     Ptr(Option<Text>),
     Ip(IpAddr, u8),
     Exists(Text),
 }
 
-/// How many bits of an address count.
+/// The CIDR prefix lengths for IPv4 and IPv6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bits {
     pub v4: u8,
     pub v6: u8,
 }
 
-/// Whether a text is for SPF at all.
+/// Returns whether a TXT record begins with the SPF version tag.
 pub(super) fn is_record(text: &[u8]) -> bool {
     let (version, rest) = text.split_at_checked(6).unwrap_or((text, &[]));
     version.eq_ignore_ascii_case(b"v=spf1") && matches!(rest.first(), None | Some(b' '))
 }
 
 impl Record {
-    /// Reads a text that [is one](is_record).
+    /// Parses a TXT record for which [`is_spf_record`] is true.
     pub fn parse(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text.get(6..)?).ok()?;
         if !text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
@@ -71,7 +72,7 @@ impl Record {
                         return None;
                     }
                 }
-                // for others, but readable it must be
+                // Unknown modifiers are ignored, but must be syntactically valid.
                 Some((_, value)) => drop(Text::parse(value, true)?),
                 None => record.directives.push(directive(term)?),
             }
@@ -128,7 +129,7 @@ fn network(value: &str, most: u8, is_kind: impl Fn(&IpAddr) -> bool) -> Option<M
     Some(Mechanism::Ip(address, bits))
 }
 
-/// Reads `:host/24//64`, of which each part may be missing.
+/// Parses `:host/24//64`, in which each part is optional.
 fn host_and_bits(text: &str) -> Option<(Option<Text>, Bits)> {
     let mut bits = Bits { v4: 32, v6: 128 };
     let mut rest = text;
@@ -146,7 +147,7 @@ fn host_and_bits(text: &str) -> Option<(Option<Text>, Bits)> {
     Some((host, bits))
 }
 
-/// What stands before and after the mark, if only digits follow it.
+/// Splits the text at the last separator, if only digits follow it.
 fn last_number<'a>(text: &'a str, mark: &str) -> Option<(&'a str, &'a str)> {
     let (before, digits) = text.rsplit_once(mark)?;
     let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());

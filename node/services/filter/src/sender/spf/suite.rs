@@ -1,4 +1,4 @@
-//! The open test suite of RFC 7208, which `tests/tools/need-mail-checks` fetches.
+//! Runs the OpenSPF test suite for RFC 7208, which `tests/tools/need-mail-checks` downloads.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::*;
 use crate::{lists::reversed, sender::tests::mail_checks};
 
-/// Records by name, as the suite writes them.
+/// DNS records by name, in the format of the test suite.
 struct Zone(HashMap<String, Vec<Value>>);
 
 impl Zone {
@@ -21,7 +21,7 @@ impl Zone {
             let left = aliases.checked_sub(1).ok_or(Outcome::TempError)?;
             return self.all(other.as_str().unwrap(), kind, left);
         }
-        // where a name has no word on TXT, its records of the old type stand for it
+        // If a name has no TXT entry, its records of the obsolete SPF type are used instead.
         let mut found = if kind == "TXT" && of("TXT").is_empty() { of("SPF") } else { of(kind) };
         found.retain(|value| *value != "NONE");
         let is_silent = found.iter().any(|value| *value == "TIMEOUT")
@@ -34,7 +34,7 @@ impl Zone {
     }
 }
 
-/// A text, or the pieces of one; of a list, all its members.
+/// Returns the strings of a value that is either a string or a list of strings.
 fn texts(value: &Value) -> Vec<&str> {
     match value {
         Value::Array(all) => all.iter().map(|one| one.as_str().unwrap()).collect(),

@@ -2,7 +2,8 @@ use std::collections::HashMap;
 
 use super::*;
 
-/// What a name has: texts, addresses, hosts with a `>` in front, or `?` for a name server that does not answer.
+/// DNS records by name: TXT strings, IP addresses, host names prefixed with `>`, or `?` for a
+/// server that does not respond.
 struct Zone(HashMap<&'static str, Vec<&'static str>>);
 
 impl Zone {
@@ -108,7 +109,7 @@ async fn what_is_no_domain_has_no_record() {
 #[test]
 fn a_mistake_anywhere_makes_a_record_void() {
     for text in [
-        "all=x/%{d}", // a modifier that nobody knows
+        "all=x/%{d}", // An unknown modifier.
         "a:%{l1r-}.%{d2}.%{h}",
         "exists:%{S}%%",
         "mx:there.test.",
